@@ -15,7 +15,7 @@ const ARGUMENTS_MAX = 131_072
 /** Functions of a state, by name. */
 export type Functions = Readonly<Record<string, (state: never, ...args: never[]) => unknown>>
 
-/** A checked definition. */
+/** A validated definition of a program. */
 export interface Program {
   readonly version: number
   /** The state of a new shard, or with `perKey` of a new record. */
@@ -27,7 +27,7 @@ export interface Program {
   readonly commands: Functions
   readonly queries: Functions
   readonly limits: TimeLimits
-  /** By the version that they lead to; `null` if the state stays as it is. */
+  /** The migrations by target version. `null` means that the state needs no change for that version. */
   readonly migrations: Readonly<Record<number, ((state: never) => unknown) | null>>
   /** See the options of `defineStore`. */
   readonly migrationDefaults?: 'before' | 'after' | undefined
@@ -97,15 +97,15 @@ export function invokeUnguarded(
   // `Array.from` is many times slower on an object that is not an array.
   const given: unknown[] = []
   while (given.length < args.length) given.push(args[given.length])
-  // The arguments of a timer come from a command, and may be the outputs of a schema.
+  // A timer's arguments are not validated. They come from a command, and may already be the outputs of a schema.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
   setArguments(checked)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
-  // A timer's result has no reader. A promise is still refused, because it means that the command has not finished.
+  // Nobody reads a timer's result. A promise is still refused, because it means that the command has not finished.
   return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
 }
 
-/** The functions that a state of `version` has yet to pass, in order. */
+/** The migrations that a state of `version` still needs, in order. */
 export function migrationsAfter(
   { migrations }: Program,
   version: number,

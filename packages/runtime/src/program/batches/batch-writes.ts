@@ -31,7 +31,7 @@ export class BatchWrites {
     this.#machine = machine
   }
 
-  /** The steps, in lines that are quick to apply. */
+  /** The steps, split into lines that are short enough to apply quickly. */
   *lines(): Generator<string> {
     for (let at = 0; at < this.#steps.length; at += STEPS_PER_LINE)
       yield lineOf(this.#steps.slice(at, at + STEPS_PER_LINE))
@@ -44,7 +44,7 @@ export class BatchWrites {
   }
 
   /**
-   * Lets `write` change a scope through a draft, and returns whether it has. If it throws, the caller must roll back.
+   * Lets `write` change a scope through a draft, and returns whether anything changed. If it throws, the caller must roll back.
    *
    * @param key - selects the record in a store with `perKey`
    * @param guardsAssigned - whether `write` runs a function of the application; see {@link Draft}
@@ -55,7 +55,7 @@ export class BatchWrites {
     guardsAssigned: boolean = false,
   ): boolean {
     const { tree, form } = this.#machine
-    // Starting at the scope saves each command on a record two proxies.
+    // The draft starts at the scope instead of the root, which saves two proxies for each command on a record.
     const scope = form.scopeOf(this.#machine, key) as Container
     const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, form.positionOf(key))
     this.#writes.push(draft)

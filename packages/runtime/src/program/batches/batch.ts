@@ -21,7 +21,7 @@ import type { Outcome } from '../calls/stacks.ts'
 
 export class Batch {
   readonly #runner: CommandRunner
-  /** By session and number, for a retry that arrives in the same batch. */
+  /** The responses of this batch by session and sequence number, for a retry that arrives in the same batch. */
   readonly #responses = new Map<string, Map<number, string>>()
   /** The floors that this batch gives to sessions. */
   readonly #floors = new Map<string, number>()
@@ -43,7 +43,7 @@ export class Batch {
     return this.#runner.outcomes
   }
 
-  /** The effects, in lines that are quick to apply. */
+  /** The effects, split into lines that are short enough to apply quickly. */
   lines(): Generator<string> {
     return this.#runner.writes.lines()
   }
@@ -51,7 +51,7 @@ export class Batch {
   /**
    * Runs a request, unless it has run before, and returns its response. Throws if it cannot run now.
    *
-   * @param failure - what its function throws instead of running
+   * @param failure - if given, the request's function does not run and fails with this error
    */
   run(request: BatchRequest | TaskRequest | WriteRequest, failure?: Error): string {
     this.#runner.failure = failure
@@ -87,7 +87,10 @@ export class Batch {
     this.#runner.writes.undo()
   }
 
-  /** Every change passes through here, so that a user's bytes are released whoever deletes them. */
+  /**
+   * Runs `work` and updates the users' charges. Every change passes through here, so that a user's bytes are released no
+   * matter who deletes them.
+   */
   #charging<T>(payer: Payer, work: () => T): T {
     const { writes, callers } = this.#runner
     if (payer.bytesMax === undefined && !callers.exist) return work()
@@ -136,7 +139,8 @@ export class Batch {
       idempotencyKey === undefined
         ? this.#runner.invoke('command', call)
         : invokeOnce(this.#runner, call, idempotencyKey)
-    // A call with a response never runs. Its client no longer reads that response.
+    // Store a response for each skipped call, so that it can never run. The client has given up the call and does not read
+    // that response.
     for (const skipped of skips ?? []) {
       if (!isOpen(skipped)) continue
       responses.set(skipped, EXPIRED)
@@ -148,7 +152,10 @@ export class Batch {
     return withStack(response, call, this.outcomes.at(-1)?.thrown)
   }
 
-  /** A user who never acknowledges responses would otherwise fill the session table, and evict everyone else. */
+  /**
+   * Ends the oldest sessions of a user who has too many stored responses, and returns their ids. A user who never
+   * acknowledges responses would otherwise fill the session table and evict everyone else.
+   */
   #endExcess(user: string): readonly string[] {
     const known = this.#ended.get(user)
     if (known !== undefined) return known
@@ -163,7 +170,7 @@ export class Batch {
   }
 }
 
-/** A sealed state never changes, so any replica of it knows for certain whether a call has run. */
+/** The response of a sealed shard. Its state never changes, so any replica knows for certain whether a call has run. */
 export function sealedResponse({ sessions }: BatchContext['machine'], text: string): string {
   const request = JSON.parse(text) as BatchRequest
   if (request.type !== 'call') return MOVED
@@ -172,7 +179,7 @@ export function sealedResponse({ sessions }: BatchContext['machine'], text: stri
   return sessions.responseTo(session, request.seq) ?? MOVED
 }
 
-/** The id under which a session is stored. A client cannot name another user's. */
+/** The id under which a session is stored. It includes the user, so that a client cannot name another user's session. */
 function ownedBy(user: string | undefined, id: string): string {
   return user === undefined ? id : `${id.replaceAll('@', '')}@${user}`
 }

@@ -45,7 +45,7 @@ export class CommandRunner {
   readonly outcomes: Outcome[] = []
   /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
   readonly deferredKeys: Set<string | undefined> = new Set()
-  /** While it is set, functions throw it instead of running. */
+  /** While this error is set, functions do not run and fail with it instead. */
   failure: Error | undefined
   /** How many functions were refused for lack of space. */
   refusals = 0
@@ -69,7 +69,7 @@ export class CommandRunner {
     throw (this.#timeError = unknownTimeError())
   }
 
-  /** Like `now`, outside a function. */
+  /** Like `now`, for use outside the application's functions. */
   requireTime(): number {
     if (this.#nowMs === undefined) throw unknownTimeError()
     return this.#nowMs
@@ -184,7 +184,7 @@ export class CommandRunner {
   /**
    * Calls a command's function on the scope of its key.
    *
-   * @param standIn - what the command gets instead of its state
+   * @param standIn - an object to pass to the command instead of its state
    */
   run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): RunResult {
     const { program, shard } = this.machine
@@ -202,7 +202,10 @@ export class CommandRunner {
     return { response, hasChanged }
   }
 
-  /** Runs code of the application. If it has caught the error of `this.now()`, it must still run again later. */
+  /**
+   * Runs code of the application. If `this.now()` has thrown because the time is unknown, this throws even if the code has
+   * caught that error, so that the code runs again later.
+   */
   #guarded<T>(code: () => T): T {
     const result = code()
     if (this.#timeError !== undefined) throw this.#timeError
@@ -211,7 +214,7 @@ export class CommandRunner {
 
   /** Undoes a function that has thrown, and returns its response. */
   #abort(thrown: unknown, before: Savepoint): string {
-    // The error's code may be a part of the draft.
+    // Build the response before the rollback, because the error's `code` may refer to a part of the draft.
     const response = errorResponse(thrown)
     this.writes.rollBack(before)
     const timeError = this.#timeError
@@ -238,7 +241,10 @@ export class CommandRunner {
     }
   }
 
-  /** `state.stats = { count: 0 }` in old code drops a new `stats.max`. The release that has the field must add it again. */
+  /**
+   * Removes erased fields from the declared `initial`, so that the release that has them adds them again. For example,
+   * `state.stats = { count: 0 }` in old code erases a new field `stats.max`.
+   */
   #undeclare(fields: readonly Field[]): void {
     if (fields.length === 0) return
     this.#erased.push(...fields)

@@ -35,9 +35,9 @@ const BATCH_TIMERS_MAX = 256
 /** A batch blocks the event loop, so it takes no more requests after this time. */
 const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
-/** After this long, the watchdog may have announced a batch, and other hosts wait for it. */
+/** A batch that takes this long counts as slow: the watchdog may have announced it, and other hosts then wait for it. */
 const SLOW_MS = 200
-/** A longer queue keeps only text, because parsed JSON can be thirty times as large. */
+/** Above this queue size, new requests are kept only as text, because parsed JSON can be thirty times as large. */
 const PARSED_BYTES_MAX = 262_144
 
 /** The response to a request, or why it has not run. */
@@ -46,7 +46,7 @@ export type Result = string | Error
 /** Requests that arrived together. Without any, the job only runs due timers. */
 interface Job {
   readonly requests: readonly string[]
-  /** The requests that are parsed already. Each serves only one run, because a command may change its arguments. */
+  /** The requests that are already parsed. Each is used for only one run, because a command may change its arguments. */
   readonly parsed: (object | undefined)[]
   readonly user: string | undefined
   readonly bytes: number
@@ -58,7 +58,7 @@ interface Job {
   resolve(results: readonly Result[]): void
 }
 
-/** What runs a function of the application in a batch. */
+/** A request or timer that runs a function of the application in a batch. */
 type Work = CallRequest | MigrateRequest | (TimerId & { readonly type: 'timer' })
 
 /** One attempt to fill a batch. */
@@ -81,9 +81,9 @@ export class Executor {
   #requests = 0
   #bytes = 0
   #isRunning = false
-  /** Set after a slow timer has had a batch to itself. */
+  /** Set after slow timers have used up a whole batch. The next batch then skips timers if requests are waiting. */
   #isTurnOfRequests = false
-  /** The last block of this host after which the state has been current. */
+  /** The value of `slow.blockedAtMs` at the last catch-up. A later value means that the local state may be stale. */
   #caughtUpAfterMs = -Infinity
 
   constructor(context: ProgramContext, migrator: { readonly isClaimed: boolean }) {
@@ -129,8 +129,9 @@ export class Executor {
   }
 
   /**
-   * The host reads its sockets first, so that the requests of all connections share the batch. The batch also leaves the
-   * asynchronous context of the caller that happens to be first.
+   * Defers the next batch until the host has read its sockets, so that the requests of all connections share the batch.
+   * leaves the
+   * Deferring also takes the batch out of the asynchronous context of the caller that happens to be first.
    */
   #schedule(): void {
     this.#isRunning = this.#jobs.length > 0
@@ -236,7 +237,7 @@ export class Executor {
     const isApplied = await (slow.committing = proposing)
     if (slow.committing === proposing) slow.committing = undefined
     if (isApplied || cause === undefined) return isApplied
-    // A failed attempt may have been applied. Only the sessions know.
+    // A failed attempt may have been applied. Only a retry in the same session can find out.
     throw new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
   }
 
@@ -276,7 +277,7 @@ export class Executor {
         this.#perform(round, round.running[0])
       round.batch.undo()
     })
-    // A failed read has become the error of a function, which must not be logged.
+    // A failed disk read shows up as the error of a function. Throw here, so that this error never enters the log.
     machine.records.checkSound()
     return round
   }
@@ -350,7 +351,10 @@ export class Executor {
     return ''
   }
 
-  /** Each run of a repeating timer has its own id, which is the one that release 0.4.0 stores for an interruption. */
+  /**
+   * Describes a run of a call or timer. Each run of a repeating timer has its own id, which matches the id that release 0.4.0
+   * stores for an interruption.
+   */
   #runOf(work: Exclude<Work, MigrateRequest>): Run {
     const { machine, runOf } = this.#context
     if (work.type === 'call') return runOf('command', work.name, `${work.session}/${work.seq}`)
@@ -360,7 +364,7 @@ export class Executor {
     return runOf('command', name, keyOf(JSON.stringify({ type, name, at, idHash: keyOf(id), key })))
   }
 
-  /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */
+  /** Moves a user's jobs to the end of the queue, so that one user's slow commands do not make those of other users time out. */
   #endTurnOf(user: string | undefined): void {
     if (this.#jobs.length > 1)
       this.#jobs.sort((a, b) => Number(a.user === user) - Number(b.user === user))

@@ -36,7 +36,7 @@ export interface ApplicationErrorOptions {
 export class ApplicationError extends Error {
   /** `ApplicationError`, unless a subclass sets another name. */
   override name: string = 'ApplicationError'
-  /** Identifies the error for programs. */
+  /** A machine-readable identifier of the error. */
   readonly code: unknown
   /** The data for the caller. */
   readonly details: Readonly<Record<string, unknown>>

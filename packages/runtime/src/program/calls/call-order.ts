@@ -7,20 +7,20 @@
 // A command that ends without a response leaves a gap, because it may still be on its way. The next command of its key
 // names the gap, and the executor closes it. Waiting for the floor instead would close one gap per round trip.
 
-/** The most gaps that one command closes. Behind a longer run of gaps, it waits once for the floor. */
+/** The most gaps that one command closes. With more gaps, the command waits until the session's floor has passed them. */
 export const SKIPS_MAX = 64
 
 /** A pending command, in a linked list with the other pending commands of its key. */
 export interface OrderedCall {
   readonly key: string | undefined
   readonly seq: number
-  /** The number of the key's previous command, unless that is known to be over. */
+  /** The sequence number of the key's previous command, unless that command is known to have finished. */
   readonly after: number | undefined
   /** The abandoned commands between `previous` and this one, ascending. Only the last `SKIPS_MAX + 1` are kept. */
   gaps: readonly number[]
   previous: OrderedCall | undefined
   next: OrderedCall | undefined
-  /** Whether an attempt is in flight behind attempts of all earlier commands. */
+  /** Whether an attempt is in flight that was sent after the attempts of all earlier commands. */
   isSent: boolean
   /** Starts an attempt that is held back. It must not throw. */
   resume: (() => void) | undefined
@@ -84,7 +84,7 @@ export class CallOrder {
     if (previous?.isSent !== false) resumeFrom(next)
   }
 
-  /** Forgets abandoned commands, which a request with this floor keeps from running. */
+  /** Forgets the abandoned commands below `floor`. A request with this floor already prevents them from running. */
   forgetBelow(floor: number): void {
     for (const [key, gaps] of this.#abandoned) {
       if ((gaps.at(-1) as number) >= floor) return
@@ -102,7 +102,7 @@ export function orderOf({ after = 0, gaps, previous }: OrderedCall, floor: numbe
   return `,"after":${after},"skips":[${skips.join()}]${follows}`
 }
 
-/** The attempts start in one step, so that they share a message. */
+/** Starts the held-back attempts from `first` on. They start synchronously, so that they share a message. */
 function resumeFrom(first: OrderedCall | undefined): void {
   for (let call = first; call?.resume !== undefined; call = call.next) {
     call.isSent = true

@@ -1,4 +1,4 @@
-// What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
+// The JSON requests and responses between a command client and a group. Release 0.2.0 stored the requests in the log.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import { BytePool } from '@quorate/core/internal'
 import { checkedJson, isContainer } from '../../json/values.ts'
@@ -7,7 +7,10 @@ import { ignore, isPromise } from '../../time/waiting.ts'
 import { ApplicationError, errorData } from './application-error.ts'
 
 const RESPONSE_LENGTH_MAX = 1_048_576
-/** The responses in one message, in characters, unless the first is longer. The client requests the others again. */
+/**
+ * The most characters of responses in one message. Only the first response may exceed this limit. The client requests the
+ * omitted responses again.
+ */
 export const RESPONSES_LENGTH_MAX = 262_144
 /** The errors that JavaScript itself and assertions throw. */
 const BUG_NAMES = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
@@ -29,7 +32,7 @@ export interface Invocation {
    * Marking the remote calls instead would fail open, because a gateway of release 0.3.0 would not set the mark.
    */
   readonly isFromHost?: true
-  /** The prefix of a query that runs on many records. Such a query has no result for a key that does not exist. */
+  /** The key prefix of a query that runs on many records. Such a query has no result for a key that does not exist. */
   readonly each?: string | undefined
 }
 
@@ -42,17 +45,20 @@ export interface CallRequest extends Invocation {
   readonly floor: number
   /** The call must not run while the call with this number can still run. Release 0.4.0 ignores it. */
   readonly after?: number | undefined
-  /** Calls that the client has given up, up to `after`. They are kept from running. Release 0.5.0 waits for `after` instead. */
+  /**
+   * Calls up to `after` that the client has given up. The executor prevents them from running. Release 0.5.0 ignores this
+   * field and waits for `after` instead.
+   */
   readonly skips?: readonly number[] | undefined
   /** With `skips`, the call to wait for instead of `after`. */
   readonly follows?: number | undefined
   /** Runs the call again if the response to its idempotency key is a refusal. Only tasks set it, and gateways drop it. */
   readonly repeatsRefusal?: true | undefined
-  /** Limits the stored responses of the user. */
+  /** Marks the call of an end user, whose stored responses are limited. */
   readonly isEndUser?: true | undefined
-  /** Names the call across sessions. Like `bytesMax`, it may be sent only if all hosts can store the tables of callers. */
+  /** Identifies the call across sessions. Like `bytesMax`, it may be sent only if all hosts support the caller tables. */
   readonly idempotencyKey?: string | undefined
-  /** The most bytes that the user may store in the shard. It also keeps the user from the last part of the quota. */
+  /** The most bytes that the user may store in the shard. A user with this limit also cannot use the last part of the quota. */
   readonly bytesMax?: number | undefined
 }
 
@@ -76,7 +82,7 @@ export interface CancelRequest {
 export interface ResolveRequest extends Omit<CancelRequest, 'type'> {
   readonly type: 'resolve'
   readonly action: 'retry' | 'dismiss'
-  /** The time of the failure, so that a repeated request leaves a later failure alone. */
+  /** The time of the failure, so that a retried request does not affect a later failure with the same id. */
   readonly at: number
 }
 
@@ -138,7 +144,7 @@ export function isMovedError(error: unknown): boolean {
   return isQuorateError(error) && error.details['reason'] === 'resharded'
 }
 
-/** The UTF-8 of a message. Short ones share buffers, because allocating one costs more than encoding. */
+/** Encodes a message as UTF-8. Short messages share buffers, because allocating a buffer costs more than encoding. */
 export function bytesOf(text: string): Uint8Array {
   const bytes = pool.allocate(text.length)
   return encoder.encodeInto(text, bytes).read === text.length ? bytes : encoder.encode(text)
@@ -170,7 +176,10 @@ export function errorResponse(thrown: unknown): string {
   return JSON.stringify({ error: errorOf(thrown), isBug: isFromPlatform(thrown) || undefined })
 }
 
-/** Whether Node or a time limit has made an error. A code alone proves nothing, since applications use similar codes. */
+/**
+ * Whether an error comes from Node or from a time limit. Its `code` alone does not tell, since applications use similar
+ * codes.
+ */
 function isFromPlatform(thrown: unknown): boolean {
   try {
     if (isQuorateError(thrown)) return thrown.details['reason'] === 'unfinished'
@@ -187,7 +196,7 @@ function isFromPlatform(thrown: unknown): boolean {
   }
 }
 
-/** Whether a response has the error of a bug. Any other error is taken for a deliberate refusal. */
+/** Whether the error in a response indicates a bug. Any other error counts as a deliberate refusal by the application. */
 export function isBugResponse(response: string): boolean {
   return BUG_NAMES.test(response) || response.endsWith('},"isBug":true}')
 }
@@ -198,7 +207,7 @@ export function replayedErrorResponse(thrown: unknown): string {
   return JSON.stringify({ error: { name, message, code: textOf(code) } })
 }
 
-/** What callers learn of a thrown value. It never throws itself, which would fail the other calls of a batch. */
+/** The parts of a thrown value that callers receive. Never throws, because that would fail the other calls of the batch. */
 export function errorOf(thrown: unknown): Required<Response>['error'] {
   try {
     const { name, message, code } = isContainer(thrown)
@@ -228,7 +237,7 @@ function dataOf(value: unknown): unknown {
   }
 }
 
-/** Whether {@link errorResponse} has made a response. */
+/** Whether a response was created by {@link errorResponse}. */
 export function isErrorResponse(response: string): boolean {
   return response.startsWith('{"error"')
 }

@@ -5,7 +5,10 @@ import type { Result } from '../batches/executor.ts'
 import { EARLY, EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
-/** The line for a request without a response, which has not run or may have run. The client sends it again, alone. */
+/**
+ * The placeholder lines for a request without a response: either it has not run, or its outcome is unknown. The client
+ * resends such a request in a message of its own.
+ */
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 
 /** Sends requests once, and resolves with a line for each. If one may have run, it must fail with `OUTCOME_UNKNOWN`. */
@@ -79,18 +82,21 @@ export function messageOf(lines: readonly string[]): Uint8Array {
   return bytesOf(lines.join('\n'))
 }
 
-/** The characters of a message. */
+/** The length of a message, in characters. */
 export function lengthOf(lines: readonly string[]): number {
   return lines.reduce((sum, line) => sum + line.length + 1, 0)
 }
 
-/** The bytes of a message, if they are more than `limit`. Only a message that is near the limit is encoded for that. */
+/**
+ * The size of a message in bytes if it exceeds `limit`, or else `undefined`. Encodes the message only if it might exceed the
+ * limit.
+ */
 export function sizeOver(lines: readonly string[], limit: number): number | undefined {
   const size = 3 * lengthOf(lines) > limit ? messageOf(lines).length : 0
   return size > limit ? size : undefined
 }
 
-/** The lines for the results of requests. If all have the same error, throws it. */
+/** Converts the results of requests to response lines. If all results are the same error, throws that error. */
 export function responsesOf(results: readonly Result[]): readonly string[] {
   const [first] = results
   if (typeof first === 'object' && results.every((result) => result === first)) throw first

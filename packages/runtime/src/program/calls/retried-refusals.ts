@@ -57,7 +57,7 @@ export class AttemptRefusals {
       try {
         return await call(...args)
       } catch (error) {
-        // A timeout or a limit is never stored, and says nothing about a refusal that is.
+        // A timeout or limit error is never stored as a response, so it does not count as a refusal.
         if (!isQuorateError(error)) this.latest = id
         this.#expire(id, PROPAGATION_MICROTASKS)
         throw error

@@ -14,7 +14,7 @@ import type { Obstructed, Pause } from '../../time/retry.ts'
 
 /** Most concurrent calls of one client. */
 const CALLS_MAX = 65_536
-/** The longest wait of one attempt for an earlier command. */
+/** The longest time that an attempt waits for an earlier command. */
 const TURN_MS_MAX = 60_000
 
 /** How a {@link SessionClient} reaches its group. */
@@ -35,7 +35,7 @@ export interface SessionChannel {
   query?: ((query: string, options: CallOptions) => Promise<string>) | undefined
 }
 
-/** A call with its arguments and its user fixed. It can be sent in any session of the client that has made it. */
+/** A call whose arguments and user are fixed. It can be sent in any session of the client that has prepared it. */
 export interface PreparedCall {
   readonly name: string
   readonly key: string | undefined
@@ -56,11 +56,11 @@ interface Command {
 /** Calls the functions of one group. Its session opens with the first command. */
 export class SessionClient {
   readonly #channel: SessionChannel
-  /** The numbers of the calls in flight, ascending. */
+  /** The sequence numbers of the calls in flight, ascending. */
   readonly #pending = new Set<number>()
   readonly #order = new CallOrder()
   readonly #newCall: (query: string) => string
-  /** Lets calls that have failed together share a message again. */
+  /** Calls that have failed together share their retry pause, so that their retries share a message again. */
   readonly #pause: Pause = sharedPauses()
   #seq = 0
   #session: string | undefined
@@ -216,13 +216,16 @@ export class SessionClient {
     return this.#channel.send(request, options)
   }
 
-  /** The options of an attempt that has had to wait. */
+  /** The options for an attempt that has had to wait, with the timeout reduced to the time left until the deadline. */
   #rest({ deadline }: Command, left: CallOptions): CallOptions {
     const timeoutMs = Math.min(timeoutOf(left), deadline - this.#channel.clock.now())
     return { ...left, timeoutMs: Math.max(1, Math.ceil(timeoutMs)) }
   }
 
-  /** A gateway of release 0.4.0 would drop an idempotency key, so such a request has a type that it refuses. */
+  /**
+   * The first JSON members of a command. A remote request with an idempotency key has its own type, so that a gateway of
+   * release 0.4.0 refuses it instead of dropping the key.
+   */
   #headOf(idempotencyKey: string | undefined, isRepeat: boolean): string {
     const madeBy = this.#channel.user?.()
     if (idempotencyKey === undefined && madeBy === undefined) return '"type":"call",'
@@ -262,7 +265,7 @@ function notInTurn(): QuorateError {
   return new QuorateError('UNAVAILABLE', 'an earlier command of this client has not finished')
 }
 
-/** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */
+/** The JSON members of an invocation. They are serialized only once, since the caller may change the arguments before a retry. */
 export function invocationOf(name: string, args: readonly unknown[], key?: string): string {
   let members = ''
   for (const [at, value] of args.entries())
@@ -284,7 +287,7 @@ export function unlessPostponed(response: string): string {
   return response
 }
 
-/** The value of a response. Throws its error. */
+/** Returns the value in a response, or throws the error in it. */
 export function parsedValueOf(response: string): unknown {
   const { value, error, stack } = JSON.parse(response) as Response
   if (error === undefined) return value

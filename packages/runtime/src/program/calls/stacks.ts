@@ -36,7 +36,7 @@ export interface Failure {
 /** A function that has run in a batch, and may have thrown. */
 export type Outcome = Omit<Failure, 'failure'> & { readonly failure: string | undefined }
 
-/** By function and log level. */
+/** The state of the log's rate limit, by function and log level. */
 type Pauses = Map<string, { readonly untilMs: number; suppressed: number }>
 
 /** All shards of a store on one host share a rate limit. */
@@ -47,7 +47,7 @@ export function stackOf(thrown: unknown): string | undefined {
   try {
     const { stack } = thrown as Error
     if (typeof stack !== 'string') return undefined
-    // The frames follow the message, which can be long.
+    // Keep both ends of a long stack, because the frames come after the message, which can be long.
     const half = STACK_LENGTH_MAX / 2
     return stack.length > 2 * half ? `${stack.slice(0, half - 1)}…${stack.slice(-half)}` : stack
   } catch {
@@ -61,7 +61,10 @@ export function withStack(response: string, call: Invocation, thrown: unknown): 
   return JSON.stringify({ ...(JSON.parse(response) as Response), stack: stackOf(thrown) })
 }
 
-/** Logs a failure with its stack, rate-limited. A refusal is logged at debug level, unless it has no caller to go to. */
+/**
+ * Logs a failure with its stack, rate-limited. A deliberate refusal is logged at debug level, unless it comes from a timer or
+ * migration, which has no caller to receive the error.
+ */
 export function logFailure(
   context: Reporter,
   { kind, name, failure, thrown, isWaiting }: Failure,
@@ -70,7 +73,7 @@ export function logFailure(
   const isError = kind === 'timer' || kind === 'migration' || isBugResponse(failure)
   const level = isWaiting ? 'warn' : isError ? 'error' : 'debug'
   const functions = machine.program[kind === 'query' ? 'queries' : 'commands']
-  // Callers can invent any number of names.
+  // Unknown names share one key, because callers can send any number of them.
   const key = `${level}/${kind}/${Object.hasOwn(functions, name) ? name : ''}`
   const [pauses, nowMs] = [pausesOf(context), host.clock.now()]
   const pause = pauses.get(key)

@@ -1,4 +1,4 @@
-// The receipts and charges of a shard on disk. Their members of the tree stay empty.
+// The receipts and charges of a shard on disk. The corresponding members of the in-memory tree stay empty.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Tree } from '../../json/tree.ts'
@@ -10,7 +10,7 @@ import { MARK } from './disk-members.ts'
 import type { DiskMembers, Found } from './disk-members.ts'
 import { idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
-/** The rows of `derived`: the bytes of each user, the charges on each key, and receipts by expiry. */
+/** The key prefixes in the table `derived`: the bytes of each user, the charges on each key, and receipts by expiry. */
 const [USER, CHARGES, EXPIRY] = ['a', 'c', 'e']
 
 export class DiskCallers extends CallerTables {
@@ -18,12 +18,12 @@ export class DiskCallers extends CallerTables {
   readonly #onLoaded: () => void
   /** The rows under {@link EXPIRY} that precede the horizon, in order. */
   readonly #loaded = new Set<RawKey>()
-  /** `undefined` if all rows are loaded. */
+  /** The key from which expiry rows are not loaded yet; `undefined` if all are loaded. */
   #horizon: RawKey | undefined
   /** For each row that changes during a load, whether it was added. */
   #changed: Map<RawKey, boolean> | undefined
 
-  /** @param onLoaded - called when further expiries are known */
+  /** @param onLoaded - called after more expiry rows have been loaded */
   constructor(tree: Tree, members: DiskMembers, onLoaded: () => void) {
     super(tree)
     this.#members = members
@@ -66,7 +66,7 @@ export class DiskCallers extends CallerTables {
     return isNeeded && this.#changed === undefined ? this.#loadExpiries() : undefined
   }
 
-  /** Continues a stored generation. */
+  /** Opens a generation that is already on disk. */
   open(receiptBytes: number): Promise<void> {
     this.receiptBytes = receiptBytes
     this.#horizon = EXPIRY

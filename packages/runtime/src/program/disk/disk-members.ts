@@ -17,11 +17,14 @@ import { rawOf, textOf } from './row-keys.ts'
 import { LETTERS, decodeRow, encodeRow, snapshotLines } from './snapshot-rows.ts'
 import type { Member } from './snapshot-rows.ts'
 
-/** The rows of one read of a range. */
+/** The most rows that one range read returns. */
 const PAGE_ROWS = 512
-/** The value of a row of `derived` whose key says everything. */
+/** The placeholder value for a row of `derived` that has all its information in its key. */
 export const MARK: Uint8Array = /* @__PURE__ */ Uint8Array.of(46)
-/** No call can store a longer name, but any call can ask for one, and the encoding of keys has a limit. */
+/**
+ * No call can store a longer id, but any call can look one up. Such lookups must not reach the key encoding, which has a
+ * limit.
+ */
 const ID_LENGTH_MAX = 8_192
 /** The first character of a position in `keys`: whether the key exists, or has a record only for its tasks. */
 const [LISTED, UNLISTED] = ['+', '-']
@@ -34,7 +37,7 @@ export interface Found {
   readonly bytes: number
 }
 
-/** Some rows, and the key from which the others follow. */
+/** A page of rows, and the key at which the next page starts. */
 interface Page {
   readonly rows: readonly (readonly [RawKey, Uint8Array])[]
   readonly rest: RawKey | undefined
@@ -43,10 +46,10 @@ interface Page {
 export class DiskMembers {
   readonly storage: Records
   readonly generation: Generation
-  /** What the rows imply, such as due times and the bytes of each user. Each kind of row has its own first letter. */
+  /** Data derived from the rows, such as due times and the bytes of each user. Each kind of row has its own first letter. */
   readonly derived: Table
   readonly captures: DiskCaptures
-  /** The number of names that were ever added, which gives the next position. */
+  /** The number of non-integer keys that were ever added. It determines the position of the next such key. */
   added: number
   /** Set once another generation is committed. This one is then being deleted, and only its captures may be read. */
   isReplaced = false
@@ -69,7 +72,7 @@ export class DiskMembers {
     return tables + this.captures.changedBytes
   }
 
-  /** It changes nothing, so a time limit may stop it anywhere. */
+  /** Reads a stored member. This changes nothing, so a time limit may stop it at any point. */
   read(member: Member, id: string): Found | undefined {
     this.#checkCurrent()
     const entry = id.length > ID_LENGTH_MAX ? undefined : this.#keys.get(keyOf(member, id))
@@ -124,12 +127,12 @@ export class DiskMembers {
     return this.#scan(this.derived, range, PAGE_ROWS, () => true)
   }
 
-  /** Some rows of `derived` from `start` on, which have the same first letter. */
+  /** A page of the rows of `derived` from `start` on that have the same first letter as `start`. */
   derivedPage(start: RawKey): Promise<Page> {
     return this.#page(this.derived, { ...rangeOf(start.slice(0, 1)), start }, PAGE_ROWS)
   }
 
-  /** Takes the buffered changes. */
+  /** Moves the buffered changes into a write batch. */
   save(): Batch {
     const batch = new Batch()
     for (const table of [this.#keys, this.#rows, this.derived]) table.save(batch)
@@ -153,7 +156,7 @@ export class DiskMembers {
       const reading = this.#page(table, { ...range, start }, pageRows).then((read) => {
         page = read
       })
-      // A caller that does not wait asks again, and gets the same promise.
+      // A caller that does not await the promise gets the same promise again at its next step.
       reading.catch(ignore)
       while (page === undefined) yield reading
       for (const [key, row] of page.rows) if (isWanted(row)) yield textOf(key.slice(1))
@@ -176,7 +179,7 @@ export class DiskMembers {
     this.#rows.set(position, row, hadRow)
   }
 
-  /** Half-deleted rows would be taken for damage, which stops the replica. */
+  /** Refuses reads of a replaced generation. Its partly deleted rows would look like corruption, which stops the replica. */
   #checkCurrent(): void {
     if (!this.isReplaced) return
     throw new QuorateError('UNAVAILABLE', 'the records were replaced during the read: retry')

@@ -20,7 +20,7 @@ export class DiskPages implements StagedPages {
 
   async set(page: number, bytes: Uint8Array): Promise<void> {
     const storage = this.#storage
-    // Like a read, it stops the shard if it fails, and a close waits for it.
+    // The write goes through `readRange`, so that a failure stops the shard and closing waits for the write.
     await storage.readRange(() => storage.database.write([sealedPut(this.#keyOf(page), bytes)]))
     this.length = Math.max(this.length, page + 1)
   }
@@ -34,7 +34,7 @@ export class DiskPages implements StagedPages {
   }
 }
 
-/** Deletes the uploads before a number, or all. */
+/** Deletes the uploads with a number below `before`, or all uploads without it. */
 export function deletePages(
   storage: Pick<Records, 'database' | 'prefix'>,
   before?: number,
@@ -43,7 +43,7 @@ export function deletePages(
   return storage.database.purge(prefix, prefix + (before === undefined ? '~' : sortable(before)))
 }
 
-/** It lies outside the shard's own prefix, under which a commit deletes all but the current generation. */
+/** Pages are stored outside the shard's own prefix, because a commit deletes everything there except the current generation. */
 function pagesPrefix({ prefix }: Pick<Records, 'prefix'>): string {
   return `staged/${prefix}`
 }

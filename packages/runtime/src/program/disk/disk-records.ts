@@ -19,13 +19,16 @@ import type { DiskMembers } from './disk-members.ts'
 import { FailedOnDisk } from './failed-on-disk.ts'
 import { earlier, idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
-/** The rows of `derived`: records that stay in memory, the first timer that can fire of each other record, and all with timers. */
+/**
+ * The key prefixes in the table `derived`: records that stay in memory, the first timer that can fire in each other record,
+ * and all records that have timers.
+ */
 const [PINNED, DUE, WITH_TIMERS] = ['p', 't', 'w']
-/** The heap of a cached record is about this, and twice its key and row. */
+/** A cached record takes about this much heap, plus twice the length of its key and row. */
 const SLOT_BYTES = 300
 /** A load also takes the timers that are due within this time. */
 const AHEAD_MS = 1_000
-/** An eviction leaves this part of the budget in use. */
+/** Eviction stops once the cache has shrunk to this fraction of its budget. */
 const TRIMMED_RATIO = 0.9
 
 /** A cached key, which need not have a record. */
@@ -56,16 +59,16 @@ export interface RecordsContext {
   readonly members: DiskMembers
   readonly program: Program
   cacheBytesMax(): number
-  /** Timers have entered the queue. */
+  /** Called after timers have been loaded into the queue. */
   onLoaded(): void
 }
 
 export class DiskRecords extends RecordIndex {
   override readonly failed: FailedOnDisk
   readonly members: DiskMembers
-  /** The keys whose changes the tables lack. */
+  /** The keys whose changes have not been written to the tables yet. */
   readonly dirty: Set<string> = new Set()
-  /** The heap that those records had before their changes. */
+  /** The heap that the dirty records took before their changes. */
   dirtyBytes = 0
   readonly #context: RecordsContext
   /** Least recently inserted first. */
@@ -78,13 +81,13 @@ export class DiskRecords extends RecordIndex {
   #isTrimQueued = false
   /** No record outside the queues has an earlier row under {@link DUE}; `undefined` if none has any. */
   #horizon: RawKey | undefined
-  /** The same for the records that were evicted during the running load. */
+  /** Set during a load. Its `horizon` is the earliest due row of the records that were evicted meanwhile. */
   #loading: { horizon: RawKey | undefined } | undefined
   /** The records of the last load. If a small cache evicted them before their timers fire, it would load them endlessly. */
   #loaded: ReadonlySet<string> = new Set()
   /** Identifies the version and the fields of this host's program. */
   readonly #signature: string
-  /** The signature that all records are known to fit. It spares each new leader a scan. */
+  /** The signature that all records are known to fit. It saves each new leader a scan of all records. */
   #fits: string | undefined
   #unfitWrites = 0
 
@@ -200,7 +203,7 @@ export class DiskRecords extends RecordIndex {
     return { size, versions, failed: failed.size, timers: this.queue.total, fits: this.#fits }
   }
 
-  /** Continues a stored generation. It reads only the pinned records, and one failed record. */
+  /** Opens a generation that is already on disk. It reads only the pinned records, and one failed record. */
   async open({ size, versions, failed, timers, fits }: SavedRecords): Promise<void> {
     this.size = size
     for (const [version, count] of versions) this.sizeByVersion.set(version, count)
@@ -220,7 +223,7 @@ export class DiskRecords extends RecordIndex {
     this.#isTrimQueued = false
     const bytesMax = this.#context.cacheBytesMax()
     if (this.#bytes <= bytesMax) return
-    // A slot that is spared moves to the end, where the loop meets it again.
+    // A slot that is not evicted moves to the end of the map, where the loop visits it again. `left` bounds the loop.
     let left = 2 * this.#slots.size
     for (const [key, slot] of this.#slots) {
       if (this.#bytes <= TRIMMED_RATIO * bytesMax || left-- === 0) return
@@ -301,7 +304,7 @@ export class DiskRecords extends RecordIndex {
     this.tree.index.deleted(this.records, key)
   }
 
-  /** Positions are given in the order of the changes, as a plain object orders its keys. */
+  /** Assigns or removes the position of a key. Positions follow the order of the changes, like the keys of a plain object. */
   #place(key: string, slot: Slot): void {
     const record = this.records[key]
     if (record === undefined) {
@@ -376,7 +379,7 @@ function hasTimers(record: StoredRecord | undefined): boolean {
 }
 
 /**
- * The row that brings a record into the queues: at each start, unless it has only ordinary timers.
+ * The row that causes a record to be loaded into the queues: when it is due if it has only ordinary timers, else at startup.
  *
  * The ordinary timers of a failed record need no row, because they wait for the change that repairs the record.
  */

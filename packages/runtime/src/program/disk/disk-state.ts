@@ -22,7 +22,10 @@ import type { SavedRecords } from './disk-records.ts'
 import { BUFFERED_BYTES_MAX, fillTables } from './fill-tables.ts'
 import type { DiskParts } from './fill-tables.ts'
 
-/** A commit follows this many changed records, bytes of them or bytes of entries, which bounds the heap and what a restart replays. */
+/**
+ * A commit starts after this many changed records, bytes of changed records, or bytes of log entries. This bounds both the
+ * heap and the replay after a restart.
+ */
 const COMMIT = { records: 256, recordBytes: 4_194_304, bytes: 524_288 }
 /** Entries wait for the disk once this many commits' worth of changes is buffered. */
 const BACKLOG_MAX = 4
@@ -59,13 +62,16 @@ export class DiskState implements StateStorage {
   #opening: { readonly generation: Generation; readonly saved: Saved } | undefined
   #machine!: ProgramMachine
   #outer!: Restorable
-  /** The index of the state; `undefined` from the start of a snapshot's restore until the flush that tells it. */
+  /** The applied log index. It is `undefined` from the start of a snapshot restore until the next flush supplies the index. */
   #index: LogIndex | undefined = 0
   #bytesSinceCommit = 0
   #isApplying = false
-  /** The generations that were begun since the last commit, and the one that it has committed. */
+  /** The generation of the last commit, and those that were begun since. */
   #generations: DiskMembers[] = []
-  /** What the last snapshot reads. One that is never read cannot release that itself. */
+  /**
+   * The captures and staged pages that the last snapshot reads. They are tracked here because a snapshot that is never read
+   * cannot release them itself.
+   */
   #snapshot: { readonly captures: readonly DiskCapture[]; readonly pages: number } | undefined
   #lastPages = 0
   /** The uploads before this number are deleted. */
@@ -79,7 +85,7 @@ export class DiskState implements StateStorage {
     this.#context = context
   }
 
-  /** The heap that the last commit would take in memory, roughly. Call it before {@link start}. */
+  /** The approximate heap that the committed state would take if it were held in memory. Read it before {@link start}. */
   get savedBytes(): number {
     return this.#saved === undefined
       ? 0
@@ -167,7 +173,7 @@ export class DiskState implements StateStorage {
     }
   }
 
-  /** The current generation serves meanwhile, and survives a crash. */
+  /** Reads a snapshot into a new generation. Meanwhile the current generation keeps serving, and survives a crash. */
   async decode(chunks: AsyncIterable<Uint8Array>): Promise<DiskParts> {
     const parts = this.partsOf(() => {})
     const { tree, records, callers } = parts
@@ -203,7 +209,7 @@ export class DiskState implements StateStorage {
 
   #applyRemaining(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
     for (;;) {
-      // The outer machine may have taken a failed read for a damaged backup.
+      // Check the storage, because the outer machine may have mistaken a failed read for a damaged backup.
       this.#storage.check()
       this.#isApplying = false
       const waiting = this.#commitIfDue()
@@ -241,7 +247,7 @@ export class DiskState implements StateStorage {
 
   #takeSnapshot(): ReturnType<Restorable['snapshot']> {
     this.#releaseSnapshot()
-    // A start would install a snapshot that is ahead of the database.
+    // Commit first. Otherwise the snapshot would be ahead of the database, and a restart would install it.
     this.#commit()
     const { captures } = this.#records.members
     const earlier = captures.all

@@ -15,7 +15,7 @@ export class FailedOnDisk implements FailedRecords {
   readonly #recordOf: (key: string) => StoredRecord | undefined
   /** The key of an example that was removed, until the search for the next example begins. */
   #removed: string | undefined
-  /** The number of the latest search. Earlier searches end. */
+  /** The number of the latest search. An earlier search stops when it sees a higher number. */
   #searches = 0
 
   constructor(members: DiskMembers, recordOf: (key: string) => StoredRecord | undefined) {
@@ -37,7 +37,7 @@ export class FailedOnDisk implements FailedRecords {
     this.#removed = key
   }
 
-  /** Continues a stored generation. */
+  /** Opens a generation that is already on disk. */
   open(size: number): Promise<void> {
     this.size = size
     return this.#search([''])
@@ -47,7 +47,8 @@ export class FailedOnDisk implements FailedRecords {
   replaceExample(): Promise<void> | undefined {
     const removed = this.#removed
     this.#removed = undefined
-    // A sweep repairs records in key order, and a search from the first key would pass all of their deleted rows.
+    // Start at the removed key. A sweep repairs records in key order, so a search from the first key would have to skip all
+    // the deleted rows.
     return removed === undefined ? undefined : this.#search([removed, ''])
   }
 

@@ -18,7 +18,7 @@ export interface DiskParts extends StateParts {
   readonly callers: DiskCallers
 }
 
-/** The last changes stay buffered, for the commit that makes the tables the shard's state. */
+/** Fills the tables from a snapshot. The last changes stay buffered until the commit that makes the tables the shard's state. */
 export async function fillTables(
   parts: DiskParts,
   chunks: AsyncIterable<Uint8Array>,

@@ -29,7 +29,10 @@ export class RecordDatabase {
     this.checked = new CheckedDatabase(database, { mayClose: true })
   }
 
-  /** Whether a full volume has stopped the database, and has space again. Closing all shards and opening one then restarts it. */
+  /**
+   * Whether the database has stopped on a full volume that now has free space again. To restart the database, close all
+   * shards and then open one.
+   */
   get canRecover(): boolean {
     return this.checked.isFull && this.checked.freeBytes() >= REOPEN_FREE_BYTES
   }
@@ -50,7 +53,7 @@ export class RecordDatabase {
     return state
   }
 
-  /** Deletes the state of a closed shard, after its log. */
+  /** Deletes the state of a closed shard. Call it after the shard's log has been deleted. */
   async drop(prefix: string, shard: ShardId): Promise<void> {
     const storage = await this.#storageOf(prefix, shard)
     await deletePages(storage)

@@ -5,7 +5,7 @@ import type { RawKey } from '../../disk/key-range.ts'
 const NOT_ASCII = /[\u0080-\uffff]/g
 const ENCODED_UNIT = /[\x80-\xff]{3}/g
 
-/** Bytes that sort like the string. Unlike UTF-8, they keep lone surrogates. */
+/** Encodes a string as bytes that sort in the same order. Unlike UTF-8, the encoding preserves lone surrogates. */
 export function rawOf(text: string): RawKey {
   return text.replace(NOT_ASCII, (unit) => {
     const code = unit.charCodeAt(0)

@@ -9,7 +9,7 @@ import { LINE_SIZE, sizedItemsOf } from '../../json/snapshot.ts'
 import { STATE_DEPTH_MAX, emptyLike, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 
-/** The members of a tree that are in rows. */
+/** The members of a tree that are stored as table rows. */
 export type Member = 'state' | 'receipts' | 'charges'
 
 /** The first letter of the keys and positions of each member. */
@@ -19,7 +19,7 @@ const BYTE = { quote: 34, comma: 44, zero: 48, one: 49, bracket: 91, backslash: 
 /** What `Capture.sizeOf` counts for an empty object. */
 const EMPTY_SIZE = 8
 
-/** An item of a line, and what it counts toward the size of the line. The bytes of a row lack the item's first two. */
+/** An item of a line, and what it counts toward the size of the line. With `isRow`, the bytes lack the item's leading `[1`. */
 type Piece = readonly [bytes: Uint8Array, size: number, isRow?: true]
 
 export function isMember(name: string): name is Member {
@@ -38,7 +38,7 @@ export function decodeRow(row: Uint8Array): [id: string, value: unknown] {
 
 /** The lines of `saved`, with its large members from a capture. It releases the capture at its end. */
 export function snapshotLines(saved: object, capture: DiskCapture): AsyncIterable<Uint8Array> {
-  // The other members may change before they are read.
+  // Encode the small members now, because they may change before the snapshot is read.
   const members = Object.entries(saved).map(([name, value]) =>
     isMember(name) ? storedPieces(capture.rows, name) : [piecesOf(name, value, 0)],
   )
@@ -78,7 +78,7 @@ async function* linesOf(
   }
 }
 
-/** A small member is a single item. A larger one is listed empty, which ends the line, and its rows follow. */
+/** A small member becomes a single item. A larger member becomes an empty object, which ends the line, followed by its rows. */
 async function* storedPieces(table: CapturedTable, name: Member): AsyncGenerator<readonly Piece[]> {
   const end = `${LETTERS[name]}~`
   /** The rows so far, until they are known to exceed a line. */
@@ -125,7 +125,10 @@ function valueSizeOf(row: Uint8Array): number {
   return size
 }
 
-/** The size of the value, and the length of the key. Only a key with escapes or other scripts must be parsed for that. */
+/**
+ * The size of a row's value plus the length of its key. The row is parsed only if the key has escapes or non-ASCII
+ * characters.
+ */
 function itemSizeOf(row: Uint8Array): number {
   const from = row.indexOf(BYTE.comma) + 2
   let end = from
@@ -136,7 +139,7 @@ function itemSizeOf(row: Uint8Array): number {
   return valueSizeOf(row) + end - from
 }
 
-/** Reads values as they are. It must not outlive the call, because it remembers the keys of large objects. */
+/** A capture that reads the current values. Do not keep it beyond one call, because it caches the keys of large objects. */
 function plainView(): Capture {
   return new Capture(new KeyIndex())
 }

@@ -9,7 +9,10 @@ import { GRACE_MS, keyOf } from './time-limits.ts'
 import { FAILURES_ID, failureLogIn, newFailureLog } from '../store/timers/stored-timers.ts'
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 
-/** Each entry takes the failure of a host, so older entries belong to functions that have long ended. */
+/**
+ * The most interruptions that are kept. Each one requires a host failure, so older entries belong to functions that ended
+ * long ago.
+ */
 const INTERRUPTIONS_MAX = 32
 
 export function wasInterruptedTwice(timers: StoredTimers, id: string): boolean {
@@ -36,7 +39,7 @@ export async function recordInterruption(
   await catchUp(context)
 }
 
-/** Ends the claim of a host of release 0.4.0 that has failed. That host sends no notices, so only the time tells. */
+/** Ends the claim of a failed host of release 0.4.0. Such a host sends no notices, so only a timeout can detect its failure. */
 export function abandonedClaims(
   context: ProgramContext,
 ): [dueInMs: () => number, end: () => Promise<void>] {

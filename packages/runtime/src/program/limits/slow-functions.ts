@@ -9,7 +9,7 @@ import { noticesOf } from '../../rpc/notices.ts'
 import { ignore } from '../../time/waiting.ts'
 import { GRACE_MS, runWithin } from './time-limits.ts'
 
-/** A host whose notices have ceased for this long has failed. */
+/** A host that has sent no notice for this long is considered failed. */
 const SILENCE_MS = 3_000
 /** A function that runs this long may cost its host its leaderships. */
 const BLOCKING_MS = 1_000
@@ -26,11 +26,11 @@ export interface Run {
   readonly group: GroupId
   readonly revision: LogIndex
   readonly name: string
-  /** The same for each attempt, on any host. */
+  /** Identifies the work. It is the same for each attempt, on any host. */
   readonly id: string
   /** The call ID of a query, or empty. Equal queries share their `id`. */
   readonly call: string
-  /** The record of a query of `each`. Hosts of 0.7.0 neither send nor read it. */
+  /** The key of the record that an `each` query is running on. Hosts of release 0.7.0 neither send nor read it. */
   readonly key?: string | undefined
 }
 
@@ -51,11 +51,11 @@ export function slowFunctionsOf(host: Host): SlowFunctions {
 }
 
 export class SlowFunctions {
-  /** When a function last blocked this host, whose states and notices were then out of date. */
+  /** When a function last blocked this host. Its replica states and received notices were out of date at that time. */
   blockedAtMs: number = -Infinity
   /** Set while this host proposes the batch of a slow function. */
   committing: Promise<unknown> | undefined
-  /** By store. Hot reload replaces their functions, which then get a new chance. */
+  /** The current program of each store. After a hot reload has replaced the functions, a stopped function may run again. */
   readonly programs: Map<string, { readonly queries: object }> = new Map()
   #blockedFromMs = -Infinity
   #blocker: Run | undefined
@@ -63,7 +63,7 @@ export class SlowFunctions {
   readonly #startedMs: number
   /** The last run of each host, group and kind. */
   readonly #remote = new Map<string, RemoteRun>()
-  /** When functions were stopped on any host. */
+  /** The functions that any host has stopped at their time limit, and when. */
   readonly #stops = new Map<
     string,
     { readonly run: Run; readonly atMs: number; readonly code: unknown }
@@ -99,7 +99,7 @@ export class SlowFunctions {
         if (!isRepeat) beginSeries()
         try {
           work((next, lowerMs) => {
-            // The stop of the previous function can still land in `begin`.
+            // The time limit of the previous function can still strike inside `begin`, so `last` is updated afterwards.
             begin(labelOf(next), lowerMs)
             last = next
           })
@@ -167,7 +167,7 @@ export class SlowFunctions {
     return this.#kept.find((lines) => lines[1] === query && lines[0] === group)?.[2]
   }
 
-  /** How long this host, which has just started, must still listen to learn of a function that blocks another one. */
+  /** How much longer a host that has just started must wait to receive the notice of a function that is blocking another host. */
   unawareForMs(): number {
     return Math.max(0, this.#startedMs + NOTICE_MS - this.#host.clock.now())
   }
@@ -216,15 +216,15 @@ export class SlowFunctions {
     return undefined
   }
 
-  /** A function that was running when this host last ended counts like that of a peer that has failed. */
+  /** Treats a function that was running when this host's previous process ended like the function of a failed peer. */
   #recall(notice: string | undefined): void {
     try {
       const { label, state } = JSON.parse(notice ?? '{}') as Partial<WorkNotice>
-      // Only a command's notice ends with the revision that it has read. Any other would count at every start.
+      // Only a command's notice becomes obsolete when the revision changes. Any other notice would count again at every start.
       if (notice !== undefined && state === 'running' && label?.startsWith('command\0'))
         this.#receive(this.#host.id, notice, SILENCE_MS)
     } catch {
-      // The crash has cut the notice short.
+      // The crash has left an incomplete notice.
     }
   }
 
@@ -249,12 +249,12 @@ export class SlowFunctions {
   }
 }
 
-/** A query or migration that is endless in one shard must not block a host for each of the others. */
+/** Stops of queries and migrations apply to the whole store. Otherwise an endless function would block a host once per shard. */
 function stopKeyOf({ kind, store, group, id, key }: Run): string {
   return `${kind}/${kind === 'command' ? group : store}/${id}${key === undefined ? '' : `\0${key}`}`
 }
 
-/** Every call needs a label, and JSON would take several times as long. */
+/** Encodes a run for its notices. Every call needs a label, and JSON would take several times as long. */
 function labelOf({ kind, revision, group, store, id, call, name, key }: Run): string {
   const label = `${kind}\0${revision}\0${group}\0${store}\0${id}\0${call}\0${name}`
   return key === undefined ? label : `${label}\0${key}`

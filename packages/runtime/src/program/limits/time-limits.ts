@@ -5,7 +5,7 @@ import { checkInteger } from '@quorate/core/internal'
 import { bytesOf } from '../calls/messages.ts'
 
 const LIMIT_MS_MIN = 250
-/** How long a host may need after a slow function to reconnect and report, before the others take it for dead. */
+/** How long a host may take to reconnect and report after a slow function, before the other hosts consider it failed. */
 export const GRACE_MS = 15_000
 const DEFAULTS = { functionTimeoutMs: 90_000, migrationTimeoutMs: 3_600_000 }
 
@@ -26,7 +26,10 @@ export function timeLimitsOf(options: TimeLimitOptions): TimeLimits {
   }
 }
 
-/** One record must not hold its shard for the hour that the migration of a whole state may take. */
+/**
+ * The option that limits the migration of one record: the lower of the two. One record must not block its shard for the hour
+ * that the migration of a whole state may take.
+ */
 export function recordLimitOf({
   functionTimeoutMs,
   migrationTimeoutMs,
@@ -41,7 +44,7 @@ export function runWithin(clock: Clock, limitMs: number, work: () => void): bool
   return true
 }
 
-/** A short key for a string of any length. Keys are stored, so the format must stay. */
+/** A short key for a string of any length. These keys are stored, so the format must not change. */
 export function keyOf(text: string): string {
   return `${text.length}-${crc32c(bytesOf(text))}`
 }
@@ -60,7 +63,10 @@ export function isStop(error: unknown): boolean {
   return isQuorateError(error, 'LIMIT_EXCEEDED') && error.message.includes('an endless loop')
 }
 
-/** Nobody can tell whether the function would have finished, or has even caused the failure of its host. */
+/**
+ * The error for a function whose host has failed. It is unknown whether the function would have finished, or even caused the
+ * failure.
+ */
 export function interruptedError(what: string): QuorateError {
   const message = `${what} was slow, and its host failed while running it; it has changed nothing, and gets no further attempt in case it is endless`
   return new QuorateError('LIMIT_EXCEEDED', message, { details: { reason: 'unfinished' } })

@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '@quorate/core'
 import { setSharedTimer } from '../../time/turns.ts'
 
-/** The time at which a job is due may change without notice, as when clocks are corrected. */
+/** The longest wait between checks. A job's due time may change without notice, for example when clocks are corrected. */
 const WAIT_MS_MAX = 5_000
 
 /** What a {@link BackgroundJob} does. */

@@ -19,7 +19,7 @@ export interface ProgramEnvironment {
   readonly tasks?: readonly string[] | undefined
   /** Sends a request once to `ProgramReplica.answer` on another host. */
   ask(to: NodeId, request: Uint8Array, options: CallOptions): Promise<Uint8Array>
-  /** What the state machines around the program's expect at the start of an entry, in ASCII. */
+  /** The ASCII prefix that the state machines that wrap the program's machine expect at the start of each log entry. */
   readonly entryPrefix?: string
   /** The hosts that may become members of the group. */
   candidates?(): readonly NodeId[]
@@ -27,7 +27,7 @@ export interface ProgramEnvironment {
   timeMs?(): number | undefined
   /**
    * Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs.
-   * A time limit can stop it anywhere, so it must leave any request to a microtask.
+   * A time limit can stop this function at any point, so it must defer any request to a microtask.
    */
   checkGrowth?(bytes: number, isLimitedUser?: boolean): void
   /** Like `checkGrowth` for a timer or the outcome command of a task, which may exceed the quota a little so that a backlog drains. */
@@ -40,7 +40,7 @@ export interface ProgramEnvironment {
   failuresMax?(): number
   /** How many shards of the store this host is a voter of. */
   localShards?(): number
-  /** A function has run on this host, and its result counts. */
+  /** Called when a function has run on this host and its result is final. */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
 }
 

@@ -36,7 +36,7 @@ export interface Report {
   readonly tasks?: readonly string[] | undefined
   /** Whether its host is still replaying logs. */
   readonly isBehind?: boolean | undefined
-  /** The version that it counts as, because its trial of the migration has not passed. */
+  /** The version that the member counts as while its trial migration has not passed. */
   readonly heldAt?: number | undefined
   /** Why its migration has failed. */
   readonly failure?: string | undefined
@@ -120,7 +120,7 @@ export async function surveyMembers(
   })
 }
 
-/** The highest version that a majority of the voters has reached, if those that have not responded run `assumed`. */
+/** The highest version that a majority of the voters has reached. Voters that have not responded count as running `assumed`. */
 export function majorityVersion(
   { replica }: ProgramContext,
   survey: Survey,
@@ -140,7 +140,10 @@ export function approvedVersion(context: ProgramContext, survey: Survey): number
   return majorityVersion(context, new Map(approved))
 }
 
-/** Why no member can run a state of this version. It is final if waiting for a member or a migration cannot help. */
+/**
+ * The error for a state whose version no member can run. It is not retryable if waiting for a member or a migration cannot
+ * help.
+ */
 export function noHostError(
   context: ProgramContext,
   survey: Survey,

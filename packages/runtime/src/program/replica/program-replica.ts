@@ -42,14 +42,14 @@ import { includingProvisional } from '../../replica/leadership-listener.ts'
 
 /** How often background work that waits for other hosts is tried. */
 const POLL_MS = 500
-/** A follower suspects its leader once a timer is this late. */
+/** A follower suspects that its leader has failed once a timer is overdue by this long. */
 const OVERDUE_MS = 1_000
 const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
 /** Most queries of a page that are sent to a delegate. */
 const DELEGATED_MAX = 16
 
 export interface SubmitOptions extends CallOptions {
-  /** The requests as a gateway has parsed them. The executor takes the array over. */
+  /** The requests, if a gateway has already parsed them. The executor takes ownership of the array. */
   readonly parsed?: object[] | undefined
 }
 
@@ -63,7 +63,7 @@ export class ProgramReplica {
   readonly #jobs: readonly BackgroundJob[]
   readonly #listeners = new Set<() => void>()
   #leader: NodeId | undefined
-  /** The member that runs a version of the state that this host does not. */
+  /** The member that runs the state's version when this host runs another version. */
   #delegate: { readonly version: number; readonly host: Promise<NodeId> } | undefined
 
   constructor(environment: ProgramEnvironment, machine: ProgramMachine, replica: Replica) {
@@ -184,7 +184,7 @@ export class ProgramReplica {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
     if (machine.handover !== undefined) return this.#execute(requests, options)
-    // Only the executor's queue limits the memory of parsed requests.
+    // Drop the parsed requests if they may wait elsewhere, because only the executor's queue limits their memory.
     if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
@@ -231,7 +231,7 @@ export class ProgramReplica {
     return response ?? decodeUtf8(await this.#askDelegate('query', encodeUtf8(query), options))
   }
 
-  /** Runs the first of several queries, one per line, and responds with a line for each that has run. */
+  /** Runs as many queries (one per line) as fit a page, and responds with a line for each query that has run. */
   async queryMany(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const queries = linesOf(message)
     await this.#context.replica.readBarrier('quorum', options)
@@ -246,7 +246,7 @@ export class ProgramReplica {
     return encodeUtf8(page.slice(1))
   }
 
-  /** Runs one query on the first of several records, and responds with a line for each; see {@link Queries.runEach}. */
+  /** Runs one query on as many records as fit a page, and responds with a line for each; see {@link Queries.runEach}. */
   async queryEach(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     return (await this.#eachHere(message, options)) ?? this.#askDelegate('each', message, options)
   }
@@ -410,7 +410,8 @@ export class ProgramReplica {
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
-    // Followers load too, or they would take the timers that the leader has fired for overdue. A failure stops the replica.
+    // Followers load due timers too. Otherwise timers that the leader has already fired would look overdue to them. The error
+    // can be ignored, because a failed load stops the replica.
     if (nextAt <= nowMs) this.machine.loadDue(nowMs).catch(ignore)
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }
@@ -434,7 +435,7 @@ export class ProgramReplica {
     })
   }
 
-  /** A job continues at once after it has changed the state, and otherwise waits. */
+  /** Creates a job that continues at once after a step that has changed the state, and otherwise pauses for `POLL_MS`. */
   #job(dueInMs: () => number, step: () => Promise<void>): BackgroundJob {
     const { host, replica, logFields, machine } = this.#context
     return this.#whileServing({

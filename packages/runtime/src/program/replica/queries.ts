@@ -21,9 +21,15 @@ import { askPeer } from './peers.ts'
 
 const PAGE_QUERIES_MAX = 512
 const PAGE_MS_MAX = 10
-/** A command may wait for one such page in each of its turns. A lower value costs more requests. */
+/**
+ * The time limit for one page of an `each` query. A command may have to wait for such a page in each of its event loop turns.
+ * A lower value needs more requests.
+ */
 const EACH_MS_MAX = 2
-/** Less than the watchdog's first notice, after which peers wait for the response. */
+/**
+ * The response of a query that takes this long is shared with the peers. This must be less than the delay of the watchdog's
+ * first notice, after which peers wait for the response.
+ */
 const SHARED_FROM_MS = 150
 /** A longer query is identified by its checksum. */
 const ID_LENGTH_MAX = 256
@@ -43,7 +49,10 @@ interface Waiting {
   reject(error: unknown): void
 }
 
-/** The caller passes a read barrier first. Each method resolves with `undefined` if the state has another version. */
+/**
+ * Runs queries after the caller has passed a read barrier. Each method resolves with `undefined` if the state has another
+ * version than the program.
+ */
 export class Queries {
   readonly #context: ProgramContext
   readonly #waiting: Waiting[] = []
@@ -80,7 +89,7 @@ export class Queries {
   }
 
   /**
-   * Runs a query on the first of `keys`, a JSON array, and responds for at least one. The responses end after an error, or
+   * Runs a query on the leading `keys`, a JSON array, and responds for at least one. The responses end after an error, or
    * after the query's `lengthMax` characters.
    */
   async runEach(query: string, keys: string, options: CallOptions): Promise<string[] | undefined> {
@@ -91,7 +100,7 @@ export class Queries {
     const request = query + keys
     const page = await this.#page(1, options, (responses, begin) => {
       const run = this.#runOf(invocation, JSON.stringify([name, args, user, each]))
-      // A host of 0.7.0 reports a stop without its record.
+      // A host of release 0.7.0 reports a stopped query without the record's key, so check the query as a whole too.
       const refusal = this.#refusalOf(run)
       if (refusal !== undefined) throw refusal
       const joined =
@@ -152,7 +161,7 @@ export class Queries {
   ): Promise<string[] | undefined> {
     const { machine, slow } = this.#context
     const responses: string[] = []
-    // After a stop, the next round finds the query among those that must fail.
+    // If the time limit stops a query, the next iteration finds it among the stopped functions and fails it without running it.
     do {
       if (!this.#isReadable && !(await this.whenReadable(options, () => true))) return undefined
       await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
@@ -179,7 +188,7 @@ export class Queries {
       } catch (error) {
         for (const { reject } of waiting.splice(0, queries.length)) reject(error)
       }
-      // Nobody waits for these any longer.
+      // Drop the queries whose callers have timed out.
       while ((waiting[0]?.untilMs ?? Infinity) < this.#context.host.clock.now())
         waiting.shift()?.resolve(POSTPONED)
     }
@@ -220,10 +229,10 @@ export class Queries {
     return this.#invoke(run, query, begin, () => machine.answer(invocation))
   }
 
-  /** @param text - the same for equal calls */
+  /** @param text - a string that is the same for equal calls */
   #runOf({ name, call }: Invocation, text: string): Run {
     const { machine, runOf } = this.#context
-    // A release with a higher limit gets a new chance.
+    // The id includes the time limit, so that a release with a higher limit may run a stopped query again.
     const id = `${machine.program.limits.functionTimeoutMs}/${text.length > ID_LENGTH_MAX ? keyOf(text) : text}`
     return runOf('query', name, id, call)
   }
@@ -241,7 +250,7 @@ export class Queries {
     return slow.interrupted(isEqual) && interruptedError(what)
   }
 
-  /** @param request - what a retry finds the response of a slow query by */
+  /** @param request - the key under which a retry finds the kept response of a slow query */
   #invoke(run: Run, request: string, begin: Begin, answer: () => string): string {
     const { host, replica, slow } = this.#context
     if (slow.mustWait(run)) return POSTPONED
@@ -254,7 +263,10 @@ export class Queries {
     return response
   }
 
-  /** The retry of a slow query can reach any member. The state was read during the same call, so the response stays linearizable. */
+  /**
+   * Sends the response of a slow query to all members, because its retry can reach any of them. The state was read during the
+   * same call, so the response stays linearizable.
+   */
   #share(lines: readonly string[]): void {
     const { host, slow } = this.#context
     slow.keep(lines)

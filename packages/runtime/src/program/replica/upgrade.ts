@@ -36,7 +36,7 @@ export async function upgradeStep(context: ProgramContext): Promise<void> {
   if (machine.ledger !== undefined) {
     if (replayedUntil === undefined || (await replica.takeSnapshot()) < replayedUntil) return
     machine.replayedUntil = undefined
-    // Release 0.2.0 did not record `initial`, so commands may have deleted these.
+    // Release 0.2.0 did not record `initial`. Missing fields are only reported, since commands may have deleted them on purpose.
     const fields = newFields(machine.state, machine.ledger?.initial).map(([path, key]) =>
       [...path, key].join('.'),
     )
@@ -51,7 +51,10 @@ export async function upgradeStep(context: ProgramContext): Promise<void> {
   }
 }
 
-/** Keeps no entries from before the switch, which a new replica would replay with other code. */
+/**
+ * A snapshot policy that keeps no log entries from before the switch, because a new replica might replay them with different
+ * code.
+ */
 export function snapshotPolicyOf(
   machine: ProgramMachine,
   given: SnapshotPolicy = {},

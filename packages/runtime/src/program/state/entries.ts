@@ -7,7 +7,7 @@ import { bytesOf } from '../calls/messages.ts'
 import type { Request } from '../calls/messages.ts'
 import type { Row, Table } from '../store/callers/caller-tables.ts'
 
-/** Room in an entry for its header. */
+/** The bytes that an entry reserves for its header. */
 const HEADER_BYTES = 256
 
 /** One effect of a batch. */
@@ -20,7 +20,10 @@ export type Step =
 
 /** Starts the replication of effects, and later adds the new fields of `initial` to the state. */
 export interface Declaration {
-  /** Records have their own type, at which a replica of release 0.3.0 stops instead of taking them for one state. */
+  /**
+   * A store with records has its own entry type. A replica of release 0.3.0 does not know that type and stops, instead of
+   * misreading the records as one shared state.
+   */
   readonly type: 'declare' | 'declareRecords'
   readonly version: number
   readonly initial: object
@@ -60,7 +63,7 @@ export type HandoverEntry =
       /** Set if the attempt continues an earlier copy, or if after a forced recovery the records may exist only here. */
       readonly keepsRecords?: true | undefined
     }
-  /** Continues the lines of steps that fill a new shard. Pieces are numbered from 1. */
+  /** Carries the next piece of the lines of steps that fill a new shard. Pieces are numbered from 1. */
   | { readonly type: 'install'; readonly token: string; readonly piece: number }
   /** Opens a new shard. */
   | {
@@ -70,7 +73,7 @@ export type HandoverEntry =
       /** Absent if the old shards were unused. */
       readonly declared?: Pick<Declaration, 'version' | 'initial'> | undefined
     }
-  /** Ends the service of a shard permanently. */
+  /** Permanently stops a shard from serving requests. */
   | { readonly type: 'seal' }
   /** Deletes the records of a sealed shard. */
   | { readonly type: 'clear' }
@@ -107,7 +110,7 @@ export function pageLength(commandBytesMax: number): number {
   return Math.max(16, Math.floor((Math.min(commandBytesMax, 1_048_576) - HEADER_BYTES) / 3))
 }
 
-/** The start of a text. Each page is encoded as UTF-8 by itself, which would corrupt half of a surrogate pair. */
+/** The first page of a string. It never ends inside a surrogate pair, because each page is encoded as UTF-8 separately. */
 export function firstPage(text: string, lengthMax: number): string {
   const splitsPair = (text.codePointAt(lengthMax - 1) ?? 0) > 0xffff
   return text.slice(0, lengthMax - (splitsPair ? 1 : 0))

@@ -19,7 +19,7 @@ export type Handover =
 /** A new shard before its first entry. */
 export const UNFILLED: Handover = { stage: 'filling', token: '', pieces: 0, rest: [] }
 
-/** What the entries change in `ProgramMachine`. */
+/** The parts of `ProgramMachine` that the entries of a reshard change. */
 export interface HandoverTarget {
   readonly handover: Handover | undefined
   enter(handover: Handover | undefined): void
@@ -27,7 +27,7 @@ export interface HandoverTarget {
   empty(): void
   /** Returns the text after the last whole line. */
   applyLines(text: string): string
-  /** Starts or ends the service, and with it the timers and tasks. */
+  /** Starts or stops serving, including the shard's timers and tasks. */
   settle(revision: LogIndex, declared?: Pick<Declaration, 'version' | 'initial'>): void
 }
 

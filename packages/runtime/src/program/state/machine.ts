@@ -143,7 +143,10 @@ export class ProgramMachine implements StateMachine {
   sessions: Sessions = new Sessions()
   /** `undefined` while the group is unused, or replays commands. */
   ledger: Ledger | undefined
-  /** Set unless the shard serves. Its timers and tasks then stay in their records, and `timers` is empty. */
+  /**
+   * Set while the shard does not serve because of a reshard. Its timers and tasks then stay in their records, and `timers` is
+   * empty.
+   */
   handover: Handover | undefined
   /** Set while a large batch is applied in steps. The state must not be read until it is `undefined`. */
   applying: Promise<void> | undefined
@@ -159,13 +162,13 @@ export class ProgramMachine implements StateMachine {
   appliesAtOnce: boolean = false
   /** The time for a migration whose result is not stored, as in a query. It may be an estimate. */
   timeMs: () => number = () => 0
-  /** For the identities of timers and tasks, and for backoff, in the batches that this host runs. */
+  /** The source of randomness for timer and task identities and for backoff, in the batches that this host runs. */
   random: Random = createRandom(0)
   readonly placement: Placement
   readonly storage: StateStorage
   readonly #recordListeners = new Set<(key: string | undefined) => void>()
   readonly #clock: Pick<Clock, 'defer'>
-  /** A `ledger.initial` that has all fields of this program. */
+  /** The last `ledger.initial` that was found to have all fields of this program. It caches the result of `fitsProgram`. */
   #declared: Container | undefined
 
   constructor(
@@ -265,7 +268,7 @@ export class ProgramMachine implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
-    // A program that routes queries itself may pass on the bytes of a remote caller.
+    // Copy only these fields, because an application that routes queries itself may pass on the bytes of a remote caller.
     const { name, args, user, key } = parse<Invocation>(query)
     return encodeUtf8(this.answer({ name, args, user, key }))
   }
@@ -297,7 +300,7 @@ export class ProgramMachine implements StateMachine {
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
     const members = this.snapshotMembers()
     if (members['format'] !== 1) return this.storage.encode(this.tree, members)
-    // Replayed commands bypass the tree, so its captures and its index do not hold.
+    // Replayed commands bypass the tree, so its captures and its index are not valid. Use a new tree instead.
     return [...new Tree().captured((capture) => encodeTree(capture, members))]
   }
 
@@ -357,12 +360,15 @@ export class ProgramMachine implements StateMachine {
     for (const listener of this.#recordListeners) listener(key)
   }
 
-  /** The state for reading. Replayed commands bypass the tree, so its index holds only with a ledger. */
+  /**
+   * A read-only view of the state. Replayed commands bypass the tree, so the view uses the tree's index only if there is a
+   * ledger.
+   */
   view(state: Container = this.state): Container {
     return this.readOnlyDraft(state).root
   }
 
-  /** The queries of several records can share it, while the state does not change. */
+  /** A read-only draft. Queries on several records can share it as long as the state does not change. */
   readOnlyDraft(state: Container = {}): Draft {
     return new Draft(state, undefined, false, this.ledger && this.tree.index)
   }
@@ -371,7 +377,7 @@ export class ProgramMachine implements StateMachine {
     return this.form.firstState(this.program.initial)
   }
 
-  /** Functions of one form would corrupt a state of the other. */
+  /** Throws if the stored data has another form than the program. Functions of one form would corrupt a state of the other. */
   #checkForm(option: Program['form']): void {
     if (option === this.program.form) return
     const message = `the stored data belongs to a store with ${option}; restart the host with a definition that has ${option}`

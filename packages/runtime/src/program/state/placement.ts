@@ -23,7 +23,7 @@ export function checkPlacement(key: unknown, placement: Placement): void {
   throw new QuorateError('INVALID_ARGUMENT', message)
 }
 
-/** Whether a call can carry this key. */
+/** Whether a value is a valid key for a call: a string within the size limit. */
 export function isCallKey(key: unknown): key is string {
   if (typeof key !== 'string' || key.length > KEY_BYTES_MAX) return false
   return key.length <= KEY_BYTES_MAX / 3 || encodeUtf8(key).length <= KEY_BYTES_MAX

@@ -16,17 +16,17 @@
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 
 const SESSIONS_MAX = 4_096
-/** The total length of the stored responses. */
+/** The limit on the total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
-/** Their number. Release 0.2.0 had no such limit, so it does not apply to replayed commands. */
+/** The most stored responses. Release 0.2.0 had no such limit, so it does not apply to replayed commands. */
 const RESPONSES_MAX = 262_144
-/** Longer responses are kept outside the heap, which the limits of a few shards would otherwise exceed. */
+/** Longer responses are kept outside the heap. Otherwise a few shards with full session tables would exhaust the heap. */
 const HEAP_LENGTH_MAX = 1_024
 /** What a response counts towards a user's share besides its length, so that one number covers both limits. */
 const RESPONSE_WEIGHT = LENGTH_MAX / RESPONSES_MAX
 const USER_WEIGHT_MAX = LENGTH_MAX / 8
 
-/** Above every sequence number. A session with this floor accepts no call, also on replicas of release 0.3.0. */
+/** A floor above every sequence number. A session with this floor accepts no call, even on replicas of release 0.3.0. */
 export const ENDED_FLOOR: number = 2 ** 53
 
 /** A response, or its UTF-8 with its length in characters. */
@@ -48,7 +48,10 @@ export class Sessions {
   opened: number
   /** Least recently used first. */
   readonly #sessions = new Map<string, Session>()
-  /** The last of `#sessions`, if known. Most calls follow one of the same session, which then need not move. */
+  /**
+   * The most recently used session, if known. Most calls use the same session as the previous call, which then need not be
+   * moved.
+   */
   #newest: Session | undefined
   #length = 0
   #count = 0
@@ -188,7 +191,7 @@ function textOf(stored: Stored | undefined): string | undefined {
   return typeof stored === 'object' ? decodeUtf8(stored.bytes) : stored
 }
 
-/** A snapshot decodes a long response only while it writes that response. */
+/** Converts a response for a snapshot. A getter decodes a long response only when the snapshot writes it. */
 function toSaved([seq, stored]: [number, Stored]): [number, string] {
   if (typeof stored === 'string') return [seq, stored]
   return Object.defineProperty<[number, string]>([seq, ''], 1, { get: () => textOf(stored) })

@@ -66,7 +66,7 @@ export interface ShardState {
 
 export type CommandKind = 'command' | 'timer'
 
-/** A moment of a batch that it can return to. */
+/** A point in a batch to which its writes can be rolled back. */
 export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth', number>>
 
 export type RunResult = { readonly response: string; readonly hasChanged: boolean }

@@ -23,14 +23,14 @@ export interface StagedPages {
   get(page: number): Uint8Array
 }
 
-/** A state machine around a program's, which stages the pages of a restore. */
+/** A state machine that wraps a program's machine, and stages the pages of a restore. */
 export interface Restorable extends StateMachine {
-  /** All of its own state. */
+  /** The whole state of the wrapper itself. */
   progress: { readonly json: unknown; readonly pages: StagedPages }
 }
 
 export interface StateStorage {
-  /** A new state without records or timers, whose root `fill` gives its members. */
+  /** Creates a state without records or timers. `fill` adds the members of its root. */
   partsOf(fill: (tree: Tree) => void): StateParts
   /** Reads a snapshot into a new state, whose indexes the caller must load. */
   decode(chunks: AsyncIterable<Uint8Array>): Promise<StateParts>

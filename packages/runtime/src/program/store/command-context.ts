@@ -26,7 +26,7 @@ export interface Target {
 
 /** One run of a function. */
 export interface Run {
-  /** A draft or a copy. */
+  /** The scope that the function changes: a draft, or a copy in the migration of a record. */
   readonly scope: Scope
   readonly user: string | undefined
   readonly key: string | undefined
@@ -37,7 +37,7 @@ export interface Run {
   readonly identities?: Identities
 }
 
-/** The members are closures, so that a function can destructure `this`. */
+/** Creates the `this` of a function. Its methods are closures, so that the function can destructure `this`. */
 export function commandContext({ commands }: Program, run: Run): object {
   const { scope, user, key, shard, target, now, identities } = run
   const store = (id: string, timer: StoredTimer | StoredTask): void => {
@@ -73,7 +73,7 @@ export function commandContext({ commands }: Program, run: Run): object {
   }
 }
 
-/** The timers of a scope, for writing. A record gets the member with its first timer. */
+/** The timers of a scope, for writing. Creates the member `timers` if a record does not have it yet. */
 export function timersOf(scope: Scope): StoredTimers {
   return (scope.timers ??= emptyLike({}) as StoredTimers)
 }

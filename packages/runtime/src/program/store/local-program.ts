@@ -15,7 +15,7 @@ export interface LocalContext {
   readonly random: Random
   readonly placement: Placement
   onChange(): void
-  /** A timer's command or a record's migration has thrown, and has no caller to tell. */
+  /** Called when a timer's command or a record's migration has thrown, since neither has a caller to receive the error. */
   onFailure(thrown: unknown): void
 }
 

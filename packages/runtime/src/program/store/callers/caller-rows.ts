@@ -9,7 +9,7 @@ import type { CallerTables, Row, Table } from './caller-tables.ts'
 export class CallerRows {
   readonly #tables: CallerTables
   readonly #writes: BatchWrites
-  /** The two tables have no id in common. */
+  /** The rows that this batch has written. One map serves both tables, because they have no id in common. */
   readonly #rows = new Map<string, Row>()
   readonly #bytesByUser = new Map<string | null, number>()
   readonly #chargesByKey = new Map<string | null, Set<string>>()
@@ -36,7 +36,7 @@ export class CallerRows {
     return this.#chargesByKey.has(key) || this.#tables.chargesOn(key) !== undefined
   }
 
-  /** May repeat ids, and include those of deleted rows. */
+  /** The ids of the charges on a key. The result may contain duplicates, and the ids of deleted rows. */
   chargesOn(key: string | null): string[] {
     return [...(this.#tables.chargesOn(key) ?? []), ...(this.#chargesByKey.get(key) ?? [])]
   }

@@ -12,7 +12,7 @@ const ROWS_PER_TURN = 8_192
 export const TABLES = ['receipts', 'charges'] as const
 export type Table = (typeof TABLES)[number]
 
-/** The format of a snapshot with the tables, by its format without them. */
+/** Maps the format of a snapshot without the caller tables to the format with them. */
 const FORMAT_WITH_TABLES: Readonly<Record<number, number>> = { 2: 4, 3: 5 }
 
 /** The first response to a command with an idempotency key. Expiries are whole minutes, in milliseconds since 1970. */
@@ -21,7 +21,7 @@ export type Receipt = readonly [expiresAt: number, digest: string, response: str
 /** A receipt or a number of bytes; `null` deletes the row. */
 export type Row = Receipt | number | null
 
-/** The id of a row is this tuple as JSON. `null` stands for a whole shard, and for a host. */
+/** The id of a row is this tuple as JSON. A `null` key stands for the whole shard, and a `null` user for a host. */
 export type RowId = readonly [key: string | null, user: string | null, idempotencyKey?: string]
 
 export function rowId(...parts: RowId): string {
@@ -84,7 +84,7 @@ export class CallerTables {
     return this.tree.index.iterate((this.tree.root[table] ?? {}) as Container)
   }
 
-  /** Begins to read the receipts that have expired, unless they are at hand. */
+  /** Starts to read expired receipts from disk, unless they are already in memory. */
   loadDue(_nowMs: number): Promise<void> | undefined {
     return undefined
   }
@@ -142,7 +142,7 @@ export class CallerTables {
   }
 }
 
-/** Adds an id to the set of a key, or removes it. No set stays empty. */
+/** Adds an id to the set of a key, or removes it. A set that becomes empty is deleted. */
 export function setMember<Key>(
   sets: Map<Key, Set<string>>,
   key: Key,

@@ -18,7 +18,10 @@ export function checkUserBytes(rows: CallerRows, { user, bytesMax }: Payer, byte
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** Records a change of size. Callers without a limit share one row, so that their own deletions release nothing of a user. */
+/**
+ * Records a change of size. Callers without a limit share one row, so that deleting their own data does not reduce a user's
+ * charge.
+ */
 export function charge(rows: CallerRows, key: string | null, payer: Payer, growth: number): void {
   const isLimited = payer.bytesMax !== undefined
   if (growth === 0 || !(isLimited || rows.hasChargesOn(key))) return

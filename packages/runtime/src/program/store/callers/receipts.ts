@@ -25,7 +25,7 @@ export function invokeOnce(
     if (stored[1] !== digest) return conflict()
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
-  // The log has the expiry, so replicas agree whatever window their own definition has.
+  // The expiry time is written to the log, so replicas agree on it even if their definitions have different windows.
   const { idempotencyWindowMs = DEFAULT_WINDOW_MS } = runner.machine.program
   const expiresAt = Math.ceil((nowMs + idempotencyWindowMs) / MINUTE_MS) * MINUTE_MS
   const response = runner.invoke('command', call, 0, (given) =>
@@ -35,12 +35,18 @@ export function invokeOnce(
   return response
 }
 
-/** A command that has met a bug or a limit has changed nothing, and a repeat may succeed once that is corrected. */
+/**
+ * Whether a response gets a receipt. A command that has failed on a bug or a limit has changed nothing, and a retry may
+ * succeed once the cause is corrected.
+ */
 function isFinal(response: string): boolean {
   return !isBugResponse(response) && !response.startsWith('{"error":{"name":"QuorateError"')
 }
 
-/** Ignores the order of members, which many JSON libraries do not keep. */
+/**
+ * The digest of a call's name and arguments. It ignores the order of object members, which many JSON libraries do not
+ * preserve.
+ */
 function digestOf({ name, args }: CallRequest): string {
   const json = JSON.stringify([name, args], (_, value: unknown) =>
     isContainer(value) && !Array.isArray(value)

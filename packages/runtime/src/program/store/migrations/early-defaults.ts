@@ -3,7 +3,10 @@ import type { Field } from '../../../json/new-fields.ts'
 import { migrationsAfter } from '../../program.ts'
 import type { Program } from '../../program.ts'
 
-/** Nested fields always wait, since their parent may still have its old meaning. */
+/**
+ * The fields that get their default before the migrations. Nested fields never do, since their parent may still have its old
+ * meaning.
+ */
 export function earlyDefaults(program: Program, fields: readonly Field[]): readonly Field[] {
   return program.migrationDefaults === 'after' ? [] : fields.filter(([path]) => path.length === 0)
 }

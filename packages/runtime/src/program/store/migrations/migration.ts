@@ -34,7 +34,7 @@ export function* migrationSteps(
     return
   }
   try {
-    // A migration may add or delete a property in every object of the copy.
+    // Reserve space for a full copy, since a migration may add or delete a property in every object of the copy.
     checkGrowth?.(tree.footprint)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
@@ -58,7 +58,10 @@ function addMissing(root: Container, fields: readonly Field[]): void {
   addFields(state, missingFields(state, fields))
 }
 
-/** A copy without shared objects or prototypes, which the next migration would get if it were deployed on its own. */
+/**
+ * Copies a state without shared objects or prototypes. The next migration then sees what it would see if it were deployed
+ * separately.
+ */
 function* asStored(root: Container): Generator<readonly string[], Container> {
   const stored = new Tree()
   for (const changes of new Tree().captured((capture) => diff(capture, [], {}, root))) {

@@ -33,9 +33,12 @@ const CLAIM_BYTES_PER_MS = 20_000
 /** A failed migration is tried again after this long, since commands may have corrected the data. */
 const RETRY_MS = 60_000
 const COMMIT_MS = 60_000
-/** About ten seconds, after which a voter that is down no longer holds up a rolling restart. */
+/** After this many surveys (about ten seconds), a voter that is down no longer holds up a rolling restart. */
 const SILENT_SURVEYS_MAX = 20
-/** About three seconds, in which the first host either announces a slow migration or shows that it is quick. */
+/**
+ * How often a host leaves the migration to a host with a lower id. In these three seconds or so, that host either announces a
+ * slow migration or finishes a quick one.
+ */
 const DEFERRALS_MAX = 6
 
 /** A host migrates one state at a time, because each needs a copy. */
@@ -43,16 +46,16 @@ const queues = new WeakMap<object, Exclusive>()
 
 export class Migrator {
   readonly #context: ProgramContext
-  /** Absent with `initial`, where a migration that fails changes nothing. */
+  /** The trial migration. A store with `initial` needs none, because a failed migration changes nothing there. */
   readonly #trial: StoreTrial | undefined
   #failure: string | undefined
   #retryAtMs = 0
   #isMigrating = false
   /** How often this host has left the migration to another. */
   #deferrals = 0
-  /** Whether the local state has been current since the start, so that its version means something. */
+  /** Whether the local state has caught up since the start. Until then, its version may be outdated. */
   #hasCaughtUp = false
-  /** Whether this host was in a minority with its version. */
+  /** Whether a survey has shown that only a minority of the voters runs this host's version. */
   #isEarly = false
   #silentSurveys = 0
   /** The revisions of the claims that this host has seen expire. */
@@ -77,7 +80,7 @@ export class Migrator {
     return this.#trial?.heldAt(this.#context)
   }
 
-  /** Whether the local state has yet to be current for the first time. Version 1 has no migration, and does not check. */
+  /** Whether the first catch-up is still pending. A program of version 1 has no migration, and needs no catch-up. */
   get isCatchingUp(): boolean {
     return this.#context.machine.program.version > 1 && !this.#hasCaughtUp
   }
@@ -189,7 +192,7 @@ export class Migrator {
     const survey = await surveyMembers(this.#context)
     const majority = majorityVersion(this.#context, survey)
     this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
-    // A silent voter may be upgraded, and about to connect.
+    // A voter that has not responded may already be upgraded, and about to connect.
     this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
     if (approvedVersion(this.#context, survey) < version || !this.#isWanted) return false
     // Hosts that start a slow migration in different shards at once could block a majority, so the first host goes ahead.
@@ -212,7 +215,7 @@ export class Migrator {
       throw stoppedError('its function', limits, 'migrationTimeoutMs')
   }
 
-  /** The records migrate one by one afterwards. */
+  /** Raises the version of a shard with records. The records are migrated one by one afterwards. */
   async #raiseVersion(): Promise<void> {
     const { machine, host, logFields } = this.#context
     const { version, initial } = machine.program
@@ -257,7 +260,8 @@ export class Migrator {
     }
     const last = JSON.stringify(['version', version, initial] satisfies Step)
     if (!(await upload.write(lineOf([last])))) return false
-    // A slow migration has cost this host its leadership, which must not make it run again.
+    // Retry the commit. A slow migration may have cost this host its leadership, and should not have to run again because of
+    // that.
     return retry(
       this.#context.host.clock,
       'the migration',

@@ -16,7 +16,7 @@ import { passesSample, tryRecords } from '../records/trial-migration.ts'
 import type { TrialFailure } from '../records/trial-migration.ts'
 
 const NAMED_MAX = 5
-/** A stop blocks the host for the whole time limit, so a few must do. */
+/** The trial may give up after this many stopped migrations, because each blocks the host for the whole time limit. */
 const STOPS_MAX = 3
 /** After this long without progress, a shard that has no quorum no longer holds up the others. */
 const ABSENT_SHARD_MS = 30_000
@@ -24,7 +24,7 @@ const ABSENT_SHARD_MS = 30_000
 const RETRY = { msMin: 60_000, factor: 10 }
 const SAMPLE = { afterMs: 1_000, records: 128, perShardMin: 8 }
 
-/** `presumed` counts the records for which a sample has vouched. */
+/** `presumed` counts the untried records that are assumed to pass because a sample has passed. */
 type Tally = Record<'passed' | 'presumed' | 'failed' | 'stopped', number> & {
   readonly named: TrialFailure[]
 }
@@ -137,7 +137,10 @@ function isHopeless(tally: Tally, program: Program): boolean {
   return tally.stopped >= stopsMax && !isTolerated(tally, program)
 }
 
-/** Shards that have switched count too, or one bad record in the last shard would be a majority after a restart. */
+/**
+ * Adds a shard's trial results to the tally. The records of shards that have already switched count as passed. Otherwise,
+ * after a restart, one bad record in the last shard could be the majority.
+ */
 async function count(
   shard: ProgramContext,
   tally: Tally,
@@ -148,7 +151,7 @@ async function count(
     tally.passed += records.size - records.failed.size
     return
   }
-  // An explicit limit is a promise about all records.
+  // An explicit `migrationFailuresMax` applies to all records, so a sample is not enough.
   let maySample = program.migrationFailuresMax === undefined
   let untried = records.size - records.failed.size
   for await (const results of tryRecords(shard)) {

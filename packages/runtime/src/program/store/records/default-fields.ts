@@ -34,7 +34,7 @@ export function removedFields(
   return paths.join() === removed?.join() ? removed : paths
 }
 
-/** Whether `newFields` would find nothing. Every command asks twice, so this allocates nothing. */
+/** Whether `newFields` would find nothing. This runs twice for every command, so it avoids allocations. */
 function hasAll(value: unknown, defaults: unknown): boolean {
   if (!isContainer(defaults) || Array.isArray(defaults) || !isContainer(value)) return true
   for (const key in defaults)

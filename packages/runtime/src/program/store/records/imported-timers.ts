@@ -15,7 +15,7 @@ function optional(check: Check): Check {
   return (value) => value === undefined || check(value)
 }
 
-/** Unknown fields are refused, because a field can make a member another type. */
+/** Unknown fields are refused, because the presence of a field decides whether a member is a timer, a task or a failure log. */
 function hasShape(value: unknown, fields: Readonly<Record<string, Check>>): boolean {
   return (
     isContainer(value) &&
@@ -56,7 +56,7 @@ function isTimerOrTask(member: unknown): boolean {
   })
 }
 
-/** A retry puts it among the timers. */
+/** Kept work must be a valid timer or task, because a retry puts it back among the timers. */
 function isKeptWork(work: unknown): boolean {
   try {
     return hasShape(work, {

@@ -2,7 +2,7 @@
 // copied again if the sums of its digests differ between the old and the new shards.
 import { isContainer } from '../../../json/values.ts'
 
-/** A few changed items among a million select a few percent of them. */
+/** With this many buckets, a few changed items among a million cause only a few percent of the items to be copied again. */
 const BUCKETS = 16_384
 
 /** The bucket of a record's key, or of a row's id. */
@@ -10,7 +10,10 @@ export function bucketOf(id: string): number {
   return new ItemDigest(id).bucket
 }
 
-/** A checksum of 64 bits. Calls wait while all data is read, so it is not cryptographic, and does not encode the values. */
+/**
+ * A 64-bit checksum. Calls wait while all data is read, so it must be fast: it is not cryptographic, and does not serialize
+ * the values.
+ */
 export class ItemDigest {
   readonly bucket: number
   /** The number of characters that it has read. */

@@ -13,7 +13,10 @@ import { deleteRecord } from './record-writes.ts'
 import { needsMigration } from './record.ts'
 import type { StoredRecord } from './record.ts'
 
-/** Checked documents of one shard, with distinct keys. It is never logged. Release 0.4.0 responds with `EXPIRED`. */
+/**
+ * A request to write validated documents with distinct keys to one shard. It is never logged. Release 0.4.0 responds with
+ * `EXPIRED`.
+ */
 export interface WriteRequest {
   readonly type: 'write'
   readonly documents: readonly RecordDocument[]
@@ -78,7 +81,7 @@ function planOf(machine: ProgramMachine, document: RecordDocument, overwrite: bo
   if (stored?.state === undefined) {
     if (state === null) return ['unchanged']
     if (etag !== undefined) return conflict('the record was deleted after it was read')
-    // The tasks of a deleted key go on.
+    // A deleted key may still have tasks, which must be kept.
     const timers = unlessEmpty({ ...document.timers, ...stored?.timers })
     return ['created', { ...stored, version, state, timers, removed: document.removed }]
   }
@@ -132,7 +135,10 @@ function versionOf({ version, program }: ProgramMachine): number {
   return version || program.version
 }
 
-/** Includes the defaults that the store adds in the background, so the result is the same before and after that. */
+/**
+ * A record's content for comparison. It includes the defaults that the store adds in the background, so adding them does not
+ * change it.
+ */
 function contentOf({ program }: ProgramMachine, record: StoredRecord): string {
   const { version, timers = {}, removed = [] } = record
   const fields = version === program.version ? fieldsToAdd(record, program.initial) : []

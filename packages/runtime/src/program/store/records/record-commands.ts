@@ -5,7 +5,10 @@ import { notMigratedError } from './record-migration.ts'
 import * as recordWrites from './record-writes.ts'
 import { needsMigration } from './record.ts'
 
-/** The quota sees the migration and the command together, so that a full host can still delete an old record. */
+/**
+ * Runs a command, migrating its record first if needed. The quota is checked for both together, so that a full host can still
+ * delete an old record.
+ */
 export function runOnRecord(
   runner: Runner,
   kind: CommandKind,
@@ -34,7 +37,10 @@ export function runOnRecord(
   return response
 }
 
-/** A command that deletes its key without looking at the state needs no migration. Any other fails because of `cause`. */
+/**
+ * Runs a command on a record whose migration has failed with `cause`. It succeeds only if it deletes the key without reading
+ * the state.
+ */
 function runWithoutState(
   runner: Runner,
   kind: CommandKind,
@@ -47,7 +53,7 @@ function runWithoutState(
     hasLooked = true
     throw error
   }
-  // The inner proxy makes `refuse` every trap of the outer one.
+  // The handler is itself a proxy that returns `refuse` for every trap, so any access to the state throws.
   const unreadable = new Proxy({}, new Proxy({}, { get: () => refuse }))
   const target = { exists: true, delete: () => void (isDeleted = true) }
   const { response } = runner.run(kind, call, target, unreadable)

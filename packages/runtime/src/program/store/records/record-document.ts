@@ -18,7 +18,7 @@ export interface RecordDocument {
   readonly etag?: string | undefined
   /** Writing `null` deletes the key. */
   readonly state: Container | null
-  /** A write without it keeps the timers and tasks of the key. */
+  /** If a write omits `timers`, the key keeps its current timers and tasks. */
   readonly timers?: StoredTimers | undefined
   readonly removed?: StoredRecord['removed']
   /** Why the record could not be migrated. A write ignores it. */
@@ -27,7 +27,10 @@ export interface RecordDocument {
 
 const FIELDS = ['key', 'state', 'version', 'etag', 'timers', 'removed', 'failure']
 
-/** Timers are left out, since a running task renews its lease faster than anyone can edit. */
+/**
+ * The tag of a record's version and state. It omits timers, since a running task renews its lease faster than anyone can
+ * edit.
+ */
 export function etagOf({ version, state }: StoredRecord): string {
   return sha256(encodeUtf8(JSON.stringify([version, state]))).slice(0, 32)
 }

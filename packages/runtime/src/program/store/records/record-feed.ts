@@ -16,7 +16,7 @@ const RECORDS_PATH = '["state"]'
 
 type Item = readonly [member: (typeof MEMBERS)[number], id: string]
 
-/** What a feed has instead of all items. It does not follow changes, so the shard must not serve. */
+/** Selects what a feed yields instead of all items. Such a feed does not follow changes, so the shard must not be serving. */
 export type FeedSelection =
   /** A text for `BucketSums` in place of each line of steps. */
   | { readonly type: 'digests' }
@@ -24,7 +24,7 @@ export type FeedSelection =
   | { readonly type: 'copies' | 'deletions'; readonly buckets: readonly number[] }
 
 export class RecordFeed {
-  /** Whether some items have not been read once. */
+  /** Whether the initial scan of all items is still running. */
   isScanning = true
   /** Set if the last read has ended early, because the next keys are on disk. The next read should wait for it. */
   loading: Promise<void> | undefined
@@ -101,7 +101,7 @@ export class RecordFeed {
     for (const member of MEMBERS) {
       for (const id of member === 'state' ? records.scan() : callers.scan(member)) {
         if (typeof id !== 'string') yield id
-        // Otherwise the scan would chase new keys, and might never end.
+        // Skip changed items, which are read after the scan. Otherwise the scan would chase new keys, and might never end.
         else if (!this.#changed[member].has(id)) yield [member, id]
       }
     }
@@ -115,7 +115,10 @@ export class RecordFeed {
       }
   }
 
-  /** The line of an item, and its least share of a page, which bounds the time of a page with little text. */
+  /**
+   * The line of an item, and the minimum that it counts toward the page length. The minimum bounds the time for a page with
+   * little text.
+   */
   #lineOf(item: Item): readonly [line: string, cost: number] {
     const [member, id] = item
     if (this.#buckets?.has(bucketOf(id)) === false) return ['', id.length + 16]

@@ -23,13 +23,13 @@ export const recordForm: StateForm = {
   snapshotFormat: 3,
   migrationEntry: 'raise',
   firstState: () => emptyLike({}),
-  // Each record gets its new fields by itself.
+  // A declaration adds no fields, because each record gets its new fields individually.
   newFields: () => [],
   load: (records, clock) => records.load(clock),
   apply: (machine, change) => machine.reportRecord(machine.records.apply(change)),
   checkKey({ records, placement }, key) {
     if (typeof key === 'string') {
-      // The key of an existing record has passed before.
+      // The key of an existing record was checked when the record was created.
       if (records.has(key)) return
       checkLength(key)
     }

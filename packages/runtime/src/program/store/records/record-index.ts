@@ -12,8 +12,8 @@ import type { StoredRecord, StoredRecords } from './record.ts'
 const KEYS_PER_TURN = 8_192
 
 /**
- * Keys that may have to be read from disk. A promise among them resolves once more are at hand; a caller that cannot wait
- * for it asks again later. Records may change during the scan, which misses none that stays.
+ * Keys that may have to be read from disk. A yielded promise resolves once more keys are available; a caller that cannot wait
+ * for it asks again later. Records may change during the scan, but the scan misses no record that exists throughout.
  */
 export type KeyScan = Generator<string | Promise<void>, void>
 
@@ -79,12 +79,12 @@ export class RecordIndex {
     return undefined
   }
 
-  /** Begins to bring the next due timers into the queue, unless it has them. */
+  /** Starts to load the next due timers into the queue, unless they are already there. */
   loadDue(_nowMs: number): Promise<void> | undefined {
     return undefined
   }
 
-  /** Throws if a read has failed, so that a batch may have missed a record. */
+  /** Throws if a disk read has failed, because a batch may then have missed a record. */
   checkSound(): void {}
 
   /** The number of records that have yet to reach `version`, including the failed ones. */
@@ -153,7 +153,10 @@ export class RecordIndex {
     for (const id in record.timers) this.#leaveTimer(record, id)
   }
 
-  /** The timers of a failed record cannot run. In the queue, they would be due again and again. Its tasks need no state. */
+  /**
+   * The timers of a failed record cannot run, and stay out of the queue, where they would be due again and again. Its tasks
+   * are queued, because they do not need the state.
+   */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
     this.queue.failures.update(key, timers ?? {}, id)
     if (failure === undefined || isTask(timers?.[id])) this.queue.enter(timers?.[id], id, key)

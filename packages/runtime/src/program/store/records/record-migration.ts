@@ -60,7 +60,7 @@ export function isStopped({ failure }: StoredRecord, program: Program): boolean 
   return failure?.stoppedCode !== undefined && failure.stoppedCode === migrationCodeOf(program)
 }
 
-/** What a call of a record fails with. The cause may quote the state, so only callers on a host get it. */
+/** The error for a call to a record that cannot be migrated. The cause may quote the state, so only callers on a host get it. */
 export function notMigratedError(call: Invocation, version: number, cause: unknown): QuorateError {
   const reason = call.isFromHost === true ? errorText(errorResponse(cause)) : "see the hosts' logs"
   const message = `the record of this key cannot be migrated to version ${version} (${reason}); deploy a corrected migration, repair the record with "quorate stores get" and "quorate stores put", or delete the key by a command that does not read its state`

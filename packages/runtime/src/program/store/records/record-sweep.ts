@@ -38,7 +38,7 @@ interface HostSteps {
 const stepsOfHosts = new WeakMap<object, HostSteps>()
 
 interface Pass {
-  /** Weak, so that a replaced state can be collected. */
+  /** A weak reference, so that a replaced state can be garbage collected. */
   readonly records: WeakRef<RecordIndex>
   readonly version: number
   /** `undefined` once all keys are scanned. */
@@ -113,7 +113,7 @@ export class RecordSweep implements BackgroundWork {
     return this.#pass
   }
 
-  /** Returns the read of further keys, if it has to stop for that. */
+  /** Collects requests for outdated records. If it must wait for keys from disk, it returns the promise of that read. */
   #scan(pass: Pass): Promise<void> | undefined {
     const { requests } = pass
     let room = pageLength(this.#context.host.limits.commandBytesMax) / 2 - requests.join().length

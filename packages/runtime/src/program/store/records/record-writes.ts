@@ -12,7 +12,7 @@ import { addFields } from '../../../json/new-fields.ts'
 
 type Writer = Pick<Runner, 'machine' | 'writes'>
 
-/** Gives an absent key a copy of `perKey`. */
+/** Creates the record of an absent key, with a copy of `perKey` as its state. */
 export function createRecord({ machine, writes }: Writer, key: string): void {
   const { version, initial: state } = machine.program
   writes.putRecord(key, { version, state, timers: machine.records.get(key)?.timers })
@@ -25,7 +25,7 @@ export function completeRecord(writer: Writer, key: string): void {
     writer.writes.change(key, ({ state }) => addFields(state as Container, fields))
 }
 
-/** Call it after a command has changed a record. */
+/** Records which fields of `perKey` the record now lacks. Call it after a command has changed the record. */
 export function noteRemovedFields(writer: Writer, key: string): void {
   const record = existing(writer, key)
   const removed = removedFields(record, writer.machine.program.initial)
@@ -33,7 +33,7 @@ export function noteRemovedFields(writer: Writer, key: string): void {
     writer.writes.change(key, (draft) => Object.assign(draft, { removed }))
 }
 
-/** Returns whether the failure is new. */
+/** Stores a migration failure in the record, and returns whether it differs from the failure stored before. */
 export function noteFailure(writer: Writer, key: string, failure: MigrationFailure): boolean {
   if (JSON.stringify(existing(writer, key).failure) === JSON.stringify(failure)) return false
   writer.writes.change(key, (draft) => Object.assign(draft, { failure }))
@@ -53,7 +53,8 @@ export function deleteRecord(writer: Writer, key: string): void {
 /** Changes a record without a command. A deleted key keeps a record while it has a task or a failure to show. */
 export function changeRecord(writer: Writer, key: string, write: (scope: Scope) => void): void {
   const { machine, writes } = writer
-  // The last task of a deleted key takes the record with it, but may then fail or be postponed.
+  // Removing the last task of a deleted key also removes its record. Recreate the record, since the task may then fail or be
+  // postponed.
   if (machine.records.get(key) === undefined) writes.putRecord(key, { version: machine.version })
   writes.change(key, write)
   const { state, timers = {} } = existing(writer, key)

@@ -25,7 +25,7 @@ export class Repartition {
   sizes: readonly number[]
   /** The number of keys that each new shard has got. */
   readonly records: number[] = []
-  /** The characters that `take` would return. */
+  /** The number of characters that `take` would return. */
   bufferedLength = 0
   readonly #partitioner: Pick<Partitioner, 'shardOf'>
   readonly #outputs = new Map<ShardId, Output>()

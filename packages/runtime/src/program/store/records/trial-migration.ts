@@ -14,7 +14,7 @@ const SLICE = { records: 256, ms: 10 }
 /** The pause while another host is blocked by the same migration. */
 const WAIT_MS = 500
 const SAMPLE_FAILURE_RATIO = 0.1
-/** The keys of one read from disk. */
+/** The number of keys per disk read. */
 const SAMPLE_PAGE_KEYS = 512
 
 /** A record whose migration has thrown, or was stopped at its time limit. */
@@ -27,7 +27,10 @@ export interface TrialFailure {
 /** A record that has failed in an earlier release says nothing about this one, and is skipped. */
 type TrialResult = 'passed' | 'skipped' | TrialFailure
 
-/** A trial and a batch describe a record's migration alike, so a stop of one also counts for the other. */
+/**
+ * Describes the migration of a record. Trials and batches share this description, so a migration that was stopped in either
+ * counts as stopped in both.
+ */
 export function recordRunOf(
   { machine, runOf }: ProgramContext,
   key: string | undefined,
@@ -77,7 +80,7 @@ export async function passesSample(context: ProgramContext, size: number): Promi
 /** Up to `size` existing keys at equal distances: from the oldest to the newest in memory, and in key order on disk. */
 export async function sampleOf(records: RecordIndex, size: number): Promise<readonly string[]> {
   const stride = Math.max(1, records.size / size)
-  // It omits the deleted keys that still have tasks or failures, as `records.size` does, and reads no record.
+  // `sortedKeys` reads no record. Like `records.size`, it omits the deleted keys that still have tasks or failures.
   const existing = records.sortedKeys('', SAMPLE_PAGE_KEYS)
   const sample: string[] = []
   let count = 0
@@ -90,7 +93,10 @@ export async function sampleOf(records: RecordIndex, size: number): Promise<read
   return sample
 }
 
-/** Resolves with the results of the first keys. After a stop it has none, and the next slice knows the endless record. */
+/**
+ * Resolves with the results for the leading keys. If the time limit stops a migration, there are no results, and the next
+ * slice fails that record without running it.
+ */
 async function trySlice(
   context: ProgramContext,
   keys: readonly string[],
@@ -106,7 +112,7 @@ async function trySlice(
       const record = machine.records.get(key)
       if (record === undefined || record.failure || !needsMigration(record, program.version))
         return 'skipped'
-      // A trial changes nothing, so it holds no revision.
+      // A trial changes nothing. Revision 0 keeps other hosts from pausing their commands for it.
       const run = { ...recordRunOf(context, key, code), revision: 0 }
       try {
         if (slow.wasStopped(run)) throw stoppedError('the migration', program.limits, option)
@@ -126,7 +132,7 @@ async function trySlice(
         return
     }
   })
-  // A failed read says nothing about the migration.
+  // A failed disk read must not count as a failed migration.
   machine.records.checkSound()
   return hasFinished ? results : []
 }

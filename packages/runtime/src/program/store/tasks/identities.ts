@@ -8,21 +8,21 @@ import type { Random } from '@quorate/core'
 import type { StoredTimer } from '../timers/stored-timers.ts'
 import { sha256 } from './sha256.ts'
 
-/** The identities of what one run of a function starts. */
+/** Generates the identities of the timers and tasks that one run of a function starts. */
 export interface Identities {
   ofTimer(id: string): string
   /** Absent in a migration, which cannot start tasks. */
   readonly ofTask?: (name: string, args: object) => string
 }
 
-/** For the call of a client. */
+/** Random identities, for a command that a client has called. */
 export function randomIdentities(now: () => number, random: Random): Identities {
   const draw = (): string => uuidV7(now(), random)
   return { ofTimer: draw, ofTask: draw }
 }
 
 /**
- * For the command of a timer or outcome with the identity `parent`.
+ * Derived identities, for the command of a timer or task outcome that has the identity `parent`.
  *
  * The repeated command may see another state. If it charged Ann and Bob before the restore, and now charges only Bob, its
  * first task must get Bob's key. A task is therefore identified by its name and arguments, and only equal tasks are numbered.

@@ -73,7 +73,7 @@ export class LocalTasks {
       const message = `the task "${name}" of store "${this.#store.spec.name}" has no function: pass it in the option tasks of testStore, or to withTasks`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
-    // A lease that is dated at the timeout outlasts the attempt.
+    // Start the lease at the time of the timeout, so that it outlasts the attempt without renewals.
     this.#send(shard, stored, { step: 'start', at, started }, this.#context.clock.now() + timeoutMs)
     const abort = new AbortController()
     const free = this.#slots.take(name)

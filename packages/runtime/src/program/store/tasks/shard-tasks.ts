@@ -24,9 +24,9 @@ export interface ShardTasksContext {
   readonly names: readonly string[]
   /** How many more tasks this host can start. */
   freeSlots(name: string, lane: Lane): number
-  /** More tasks may be startable. */
+  /** Called when more tasks may be ready to start. */
   wake(): void
-  /** No member that has responded implements a task that is due. */
+  /** Called when a task is due, but no member that has responded implements it. */
   onMissing(name: string): void
 }
 
@@ -41,7 +41,7 @@ export class ShardTasks {
   readonly survey: BackgroundJob
   readonly #context: ShardTasksContext
   readonly #local: LocalShard
-  /** The tasks for which this host stands in, until a time. */
+  /** The task names that this host starts in place of the leader, and until when. */
   #standIn: { readonly names: readonly string[]; readonly untilMs: number } | undefined
   #pausedUntilMs = 0
   #turn = 0
@@ -77,9 +77,9 @@ export class ShardTasks {
     const [{ index }, nowMs] = [this, timeMs()]
     if (nowMs === undefined || this.dueInMs() > 0) return
     const names = this.#ownNames()
-    // Names take turns at a limit that they share.
+    // Rotate the names, so that they take turns when they share a concurrency limit.
     names.push(...names.splice(0, this.#turn++ % names.length))
-    // The suspect that has crashed the host last is due last.
+    // Start the oldest suspect first. The suspect that has crashed the host most recently is due last.
     const byAge = [...names].sort(
       (a, b) => index.nextAt(a, 'suspect') - index.nextAt(b, 'suspect') || 0,
     )

@@ -19,7 +19,7 @@ interface TaskOptions {
 
 /** The options and progress of a task. */
 export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
-  /** Also tells the task from a later task with the same id. */
+  /** The idempotency key. It also distinguishes the task from a later task with the same id. */
   readonly idempotencyKey: string
   readonly attempts: number
   readonly timeoutMs: number
@@ -39,7 +39,7 @@ export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   refusal?: string | undefined
 }
 
-/** `name` and `args` are those of the host's function. */
+/** A stored task. `name` and `args` identify the task function on the host, and its arguments. */
 export interface StoredTask extends Invocation {
   readonly task: TaskState
 }
@@ -63,7 +63,7 @@ export function newTask(
   if (!Array.isArray(given))
     throw invalid(`the arguments must be an array, as in this.task("${name}", [first, second])`)
   rejectUnknownOptions(options, ['id', 'done', 'failed', 'attempts', 'timeoutMs'], 'this.task')
-  // The command may go on to change an argument, as when it ships the items of a cart and then empties it.
+  // Copy the arguments, because the command may change them later, as when it ships the items of a cart and then empties it.
   const args = copyOf(Object.assign({ length: given.length }, given), 'the arguments of a task')
   const idempotencyKey = keyOf(name, args)
   const { id = idempotencyKey, done, failed } = options

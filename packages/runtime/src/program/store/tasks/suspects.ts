@@ -14,7 +14,10 @@ const FIRST_TURN_MS = 2_000
 /** From this many interruptions, a turn lasts for the whole attempt. */
 const WHOLE_ATTEMPT_FROM = 7
 
-/** A task that is due with a lease has lost it, which its next start will record. */
+/**
+ * Counts a task's interruptions. If a due task still has a lease, that lease has expired, but `expiries` includes it only at
+ * the next start.
+ */
 function interruptionsOf({ expiries = 0, lease }: TaskState): number {
   return lease === undefined ? expiries : expiries + 1
 }
@@ -23,7 +26,10 @@ export function isSuspect(task: TaskState): boolean {
   return interruptionsOf(task) >= SUSPECT_FROM
 }
 
-/** A task with unlimited attempts is never given up, so it must leave its hosts time to serve. */
+/**
+ * The backoff after many interruptions. A task with unlimited attempts is never given up, so if it crashes its hosts, it must
+ * leave them time to serve between crashes.
+ */
 export function restartDelayMs(task: TaskState): number {
   const excess = task.lease === undefined ? 0 : interruptionsOf(task) - EXPIRIES_MAX
   return excess > 0 ? backoffMs(excess, BACKOFF_MS.min, BACKOFF_MS.max) : 0

@@ -13,7 +13,10 @@ import type { TaskOutcome } from './task-outcome.ts'
 import type { TaskStep } from './task-steps.ts'
 
 const RETRY_MS = 250
-/** An aborted function keeps its slot this long, so that one that never returns cannot stop all other tasks. */
+/**
+ * An aborted function keeps its slot for at most this long, so that a function that never returns cannot block all other
+ * tasks.
+ */
 const ABORT_GRACE_MS = 10_000
 
 /** The functions that a host has for the tasks of a store, and how many may run at once. */
@@ -60,7 +63,7 @@ export class TaskAttempt {
   async start(): Promise<boolean> {
     const { at, started } = this.#stored.task
     const step = { step: 'start', at, started } as const
-    // If only the response was lost, giving up would delay the task by a whole lease.
+    // Try twice. If only the response was lost, giving up would delay the task until the lease expires.
     return (await this.#lease(step)) ?? (await this.#lease(step)) ?? false
   }
 
@@ -85,7 +88,7 @@ export class TaskAttempt {
       this.#finish(undefined, new QuorateError('ABORTED', 'the task was cancelled or taken over'))
   }
 
-  /** The task is no longer stored. */
+  /** Aborts the attempt because its task is no longer stored. */
   cancel(): void {
     if (this.#end !== undefined)
       this.#finish(undefined, new QuorateError('ABORTED', 'the task was cancelled or has ended'))
@@ -96,7 +99,10 @@ export class TaskAttempt {
     this.#finish({ step: 'release' }, new QuorateError('CLOSED', "the task's host is closing"))
   }
 
-  /** The lease counts from before the request, so that it ends here before another host can take it. */
+  /**
+   * Takes or renews the lease. Its duration counts from before the request, so that it expires here before another host can
+   * take it.
+   */
   async #lease(step: TaskStep): Promise<boolean | undefined> {
     const untilMs = this.#context.clock.now() + TASK_LEASE_MS
     const isHeld = await this.#context.send(step)

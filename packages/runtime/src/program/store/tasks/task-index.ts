@@ -7,10 +7,10 @@ import type { StoredTask } from './stored-task.ts'
 import { FailureIndex } from '../timers/failure-index.ts'
 import { isSuspect, restartDelayMs } from './suspects.ts'
 
-/** No task of a name starts while its results exceed the quota by this much. */
+/** No task of a given name starts while the stored results of that name exceed the quota by this much. */
 const OVERDRAFT_BYTES_MAX = 131_072
 
-/** Suspects have a queue of their own, because they start one at a time. */
+/** Suspects (see `suspects.ts`) have a queue of their own, because they start one at a time. */
 export type Lane = 'normal' | 'suspect'
 
 /** The tasks of a shard, by idempotency key. */
@@ -103,7 +103,7 @@ export class TimersAndTasks extends TimerQueue {
     return Math.min(this.nextAt, this.unloadedAt)
   }
 
-  /** A queued timer waits for the earlier ones that are still on disk. */
+  /** A queued timer is not due until all earlier timers have been loaded from disk. */
   override due(nowMs: number, countMax: number): readonly TimerId[] {
     return super.due(Math.min(nowMs, this.unloadedAt), countMax)
   }

@@ -17,7 +17,10 @@ export class TaskLog {
     this.#store = store
   }
 
-  /** An `ApplicationError` that a `failed` command handles is a normal result. */
+  /**
+   * Logs a failed attempt. An `ApplicationError` that a `failed` command handles is a normal result, and is logged at debug
+   * level.
+   */
   outcome({ name, task }: StoredTask, outcome: TaskOutcome, thrown: unknown): void {
     if (outcome.step === 'succeed') return
     const { error, cause, isFinal } = outcome

@@ -7,7 +7,7 @@ import type { Response } from '../../calls/messages.ts'
 import { causeText } from '../timers/failed-timers.ts'
 import type { StoredTask } from './stored-task.ts'
 
-/** The part of a request that is not its result or error. */
+/** The bytes of a request that are reserved for everything except its result or error. */
 const ENVELOPE_BYTES = 512
 
 /** What the `failed` command gets. */
@@ -26,8 +26,8 @@ export type TaskOutcome =
     }
 
 /**
- * Converts a result as `JSON.stringify` does. One that still cannot be stored fails the task at once: a retry would repeat
- * the side effect, and return the same.
+ * Converts a result as `JSON.stringify` does. A result that still cannot be stored fails the task at once: a retry would repeat
+ * the side effect, and return the same result.
  */
 export function outcomeOfResult(
   { name, task }: StoredTask,

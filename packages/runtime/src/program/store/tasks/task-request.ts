@@ -12,7 +12,7 @@ import type { StepContext, TaskRequest } from './task-steps.ts'
  * Returns whether the request was accepted. Throws if the time is unknown; the attempt then sends the request again.
  *
  * A result that does not fit the quota is stored with an overdraft, because its command may be what frees the space.
- * Beside a host of release 0.4.0, which would not repay the overdraft, this throws instead.
+ * If the cluster has a host of release 0.4.0, which would not repay the overdraft, this function throws instead.
  */
 export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boolean {
   const { machine } = runner
@@ -55,7 +55,7 @@ function runStep(
         if (error === undefined || (timer !== undefined && error.details !== undefined)) return
         const kept = runner.keepsWork && {
           cause: request.step === 'fail' ? request.cause : undefined,
-          // After its `failed` command, a retry would give the task a second outcome.
+          // Keep the task for a retry only if it has no `failed` command. Otherwise a retry would give the task a second outcome.
           work: timer === undefined ? keptWork(current) : undefined,
         }
         const failed = { ...current, at: nowMs, error: errorText({ error }), ...kept }

@@ -1,4 +1,4 @@
-// Runs the tasks of one store on a host, as far as they have slots.
+// Runs the tasks of one store on a host, within the concurrency limits.
 //
 // A task that waits for a slot is only an entry of an index. A backlog therefore writes nothing to the log, and takes no turn
 // from timers or commands.
@@ -39,9 +39,9 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
   ): Promise<readonly string[]>
   /** Sends a request to the shard that has taken over a key. */
   follow(key: string, request: string, options: CallOptions): Promise<string>
-  /** An attempt is about to start. */
+  /** Called before an attempt starts. */
   onStart(outcomeCommands: readonly (string | undefined)[]): void
-  /** An attempt has returned, thrown or timed out. */
+  /** Called when an attempt has returned, thrown or timed out. */
   onRun(hasFailed: boolean): void
 }
 
@@ -50,7 +50,7 @@ interface Source {
   readonly tasks: ShardTasks
   readonly send: ReturnType<typeof requestBatcher>
   isSealed(): boolean
-  /** With their idempotency keys. */
+  /** The attempts, each with the idempotency key of its task. */
   readonly attempts: Map<TaskAttempt, string>
   /** How many attempts wait for their lease. Their tasks still look due, so no more are taken meanwhile. */
   starting: number

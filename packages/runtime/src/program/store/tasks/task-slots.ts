@@ -1,7 +1,7 @@
 // Counts the running tasks of one store on a host against their limits.
 import type { TaskSettings } from './task-attempt.ts'
 
-/** The slots of each name, unless the application sets a limit. A service that hangs then delays only its own tasks. */
+/** The default concurrency limit. It applies per task name, so that a service that hangs delays only its own tasks. */
 const SLOTS_PER_NAME = 64
 
 export class TaskSlots {
@@ -20,7 +20,7 @@ export class TaskSlots {
     return Math.min(limit - (this.#used.get(name) ?? 0), (concurrency ?? Infinity) - this.#total)
   }
 
-  /** Returns the function that frees the slot. */
+  /** Takes a slot, and returns a function that frees it. */
   take(name: string): () => void {
     const count = (change: number): void => {
       this.#total += change

@@ -9,7 +9,7 @@ import type { StoredTimer } from '../timers/stored-timers.ts'
 import type { StoredTask, TaskState } from './stored-task.ts'
 import type { TaskError, TaskOutcome } from './task-outcome.ts'
 
-/** Outlasts an election. After a crash, another host restarts the task within this time. */
+/** A lease is long enough to outlast an election. After a crash, another host restarts the task within this time. */
 export const TASK_LEASE_MS = 6_000
 export const BACKOFF_MS: Readonly<Record<'min' | 'max', number>> = { min: 1_000, max: 300_000 }
 /**
@@ -18,13 +18,16 @@ export const BACKOFF_MS: Readonly<Record<'min' | 'max', number>> = { min: 1_000,
  */
 export const EXPIRIES_MAX = 10
 
-/** `start` has the due time that its sender has seen, and is refused if another host was faster. */
+/** A `start` step carries the due time that its sender has seen, and is refused if another host has started the task first. */
 export type TaskStep =
   | ({ readonly step: 'start' } & Pick<TaskState, 'at' | 'started'>)
   | { readonly step: 'renew' | 'release' }
   | TaskOutcome
 
-/** A request of a host; gateways refuse its type. The response says whether it was accepted, or is `EXPIRED` from release 0.3.0. */
+/**
+ * A request that only hosts send; gateways refuse its type. The response says whether it was accepted. A host of release
+ * 0.3.0 responds with `EXPIRED`.
+ */
 export type TaskRequest = TaskStep & {
   readonly type: 'task'
   readonly idempotencyKey: string
@@ -49,7 +52,7 @@ export function runTaskStep(
   const nowMs = Math.floor(context.nowMs)
   const end = (name: string | undefined, value: unknown, error?: TaskError): void =>
     context.end(name === undefined ? undefined : outcomeTimer(stored, name, value, nowMs), error)
-  // The result of any attempt will do, also if its lease has expired while the result was on its way.
+  // Accept the result of any attempt, even if its lease has expired while the result was in flight.
   if (request.step === 'succeed') {
     end(task.done, request.result)
     return true
@@ -66,7 +69,7 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
-    // Only this attempt may repeat the call. If it is interrupted, it may have acted on a new refusal.
+    // Only this attempt may repeat the refused call. If it is interrupted, it may have acted on a new refusal.
     if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {

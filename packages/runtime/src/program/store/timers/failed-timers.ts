@@ -8,9 +8,12 @@ import type { FailedTimer, KeptWork, StoredTimer, StoredTimers } from './stored-
 const ERROR_LENGTH_MAX = 256
 const CAUSES_MAX = 3
 
-/** The failed timers with their ids. A host of release 0.3.0 schedules an id again without deleting its failure. */
+/**
+ * The failed timers with their ids. Ids that are scheduled again are skipped, because a host of release 0.3.0 reschedules an
+ * id without deleting its failure.
+ */
 export function failedTimers(timers: StoredTimers): readonly (readonly [string, FailedTimer])[] {
-  // During a batch, a deleted member is still in place.
+  // During a batch, a deleted member keeps its key, with the value `undefined`.
   return Object.entries(failureLogIn(timers)?.failures ?? {}).filter(
     ([id, failed]) => (failed as unknown) !== undefined && timers[id] === undefined,
   )

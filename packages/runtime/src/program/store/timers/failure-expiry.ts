@@ -10,7 +10,7 @@ import { shareOf } from './failure-index.ts'
 import type { IndexedFailure } from './failure-index.ts'
 
 const TTL_MS = 30 * 86_400_000
-/** The failures that a shard keeps, unless its store says otherwise. */
+/** The default limit on the number of failures that a shard keeps. */
 export const FAILURES_MAX = 10_000
 const REQUESTS_MAX = 256
 const PAUSE_MS = 1_000
@@ -54,7 +54,7 @@ export function surplusOf(
 export class FailureExpiry implements BackgroundWork {
   readonly #context: ProgramContext
   readonly #submit: SendRequests
-  /** The failures that were last found within their limits, and when the first of them expires. */
+  /** The stamp of the failures when they were last found within their limits, and when the first of them expires. */
   #checked: { readonly stamp: object; readonly untilMs: number } | undefined
   #comparedAtMs = -Infinity
 
@@ -71,7 +71,10 @@ export class FailureExpiry implements BackgroundWork {
     return this.#checked?.stamp === stamp ? this.#checked.untilMs - (timeMs() ?? 0) : 0
   }
 
-  /** Other shards and keys can fill the quota. This runs at every change of the state, so it seldom compares. */
+  /**
+   * Whether the failures now exceed their limits, which can happen when other shards and keys fill the quota. This is called
+   * at every change of the state, so it compares at most once per `PAUSE_MS`.
+   */
   #hasLostSpace(): boolean {
     const { host, machine, failureBytesMax, failuresMax } = this.#context
     if (host.clock.now() - this.#comparedAtMs < PAUSE_MS) return false

@@ -79,7 +79,10 @@ export class FailureIndex {
   }
 }
 
-/** Failures that can be retried have their own share, apart from those of the same function that cannot. */
+/**
+ * The group with which a failure shares its space. Each function has one group for failures that can be retried, and one for
+ * the rest.
+ */
 export function shareOf({ failed: { work, kind, name } }: IndexedFailure): string {
   return `${work === undefined}/${kind}/${name}`
 }

@@ -11,7 +11,7 @@ type Work = StoredTimer | StoredTask
 /** The idempotency keys that each batch has retried, which the index does not show yet. */
 const retried = new WeakMap<CommandRunner, Set<string>>()
 
-/** Returns whether the failure was resolved. A retry needs no quota, because the work may be what frees it. */
+/** Returns whether the failure was resolved. A retry skips the quota check, because the retried work may be what frees space. */
 export function resolveFailure(
   runner: CommandRunner,
   { action, id, key, at }: ResolveRequest,
@@ -33,14 +33,17 @@ export function resolveFailure(
   return true
 }
 
-/** Whether the failure log has nothing else. During a batch, a deleted member is still in place. */
+/** Whether the failure log holds nothing but `id`. During a batch, a deleted member keeps its key, with the value `undefined`. */
 function logsOnly(timers: StoredTimers, id: string): boolean {
   const { failures = {}, interrupted } = failureLogIn(timers) ?? {}
   for (const other in failures) if (other !== id && failures[other] !== undefined) return false
   return interrupted === undefined
 }
 
-/** An import can copy a failed task to a second key, but a shard can run only one task per idempotency key. */
+/**
+ * Whether the shard already has a task with this idempotency key. An import can copy a failed task to a second key, but a
+ * shard can run only one task per idempotency key.
+ */
 function isCopy(runner: CommandRunner, work: Work): boolean {
   if (!isTask(work)) return false
   const { idempotencyKey } = work.task
@@ -51,7 +54,7 @@ function isCopy(runner: CommandRunner, work: Work): boolean {
   return false
 }
 
-/** A task gets all its attempts again. Identities and idempotency keys stay. */
+/** Makes kept work due again. A task gets all its attempts again. Identities and idempotency keys do not change. */
 function dueAgain(member: Work, at: number): Work {
   if (!isTask(member)) return { ...member, at }
   return { ...member, task: { ...member.task, at, failures: 0, expiries: 0, lease: undefined } }

@@ -12,7 +12,7 @@ export const FAILURES_ID = '\0quorate.failures'
 /** A command that runs at a time, in milliseconds since 1970. */
 export interface StoredTimer extends Invocation {
   readonly at: number
-  /** What the command starts derives its identity from this UUID; see `tasks/identities.ts`. */
+  /** The timers and tasks that the command starts derive their identities from this UUID; see `tasks/identities.ts`. */
   readonly identity?: string | undefined
   /** Marks the `done` or `failed` command of a task. */
   readonly isOutcome?: true
@@ -25,7 +25,10 @@ export interface Overdraft {
   readonly bytes: number
 }
 
-/** What a retry puts back among the timers. It is text, which takes less memory and adds no depth to the state. */
+/**
+ * The timer or task that a retry puts back among the timers. It is kept as a string, which takes less memory and adds no
+ * depth to the state.
+ */
 export interface KeptWork {
   readonly type: 'timer' | 'outcome' | 'task'
   /** A {@link StoredTimer} or {@link StoredTask}. */
@@ -46,7 +49,7 @@ export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 
 export interface FailureLog {
   /** By the id of the timer or task. */
   readonly failures: Record<string, FailedTimer>
-  /** The id of the function of each interruption, oldest first. */
+  /** The ids of the interrupted runs, one per interruption, oldest first. */
   readonly interrupted?: readonly string[]
 }
 

@@ -14,7 +14,10 @@ import { isTimer } from './stored-timers.ts'
 import type { StoredTimer } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
 
-/** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
+/**
+ * A timer has no caller who could retry it. It is postponed by this long if space is short, or if this host lacks its
+ * command.
+ */
 const POSTPONE_MS = 5_000
 
 /**
@@ -48,10 +51,11 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   const { id, key = timer.key } = due
   const { refusals, failure, machine } = runner
   const identity = runner.identityOf(due, timer)
-  // A repeating timer of release 0.3.0 grows by its identity, which must not stop it on a full host.
+  // A repeating timer stored by release 0.3.0 grows when it gets an identity. Allow that growth, so that it keeps firing on a
+  // full host.
   const allowance = timer.identity === undefined ? footprint({}, 'identity', identity) : 0
   const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
-  // The command may change its arguments, which are part of the applied state.
+  // Copy the timer, because the command may change its arguments, which are part of the applied state.
   const call = JSON.parse(JSON.stringify({ ...timer, identity })) as StoredTimer
   const response = runner.invoke('timer', { ...call, key }, freed - (timer.overdraft?.bytes ?? 0))
   const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
@@ -67,7 +71,7 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
 }
 
 function postpone(runner: CommandRunner, { id, key }: TimerId, timer: StoredTimer): void {
-  // An identity that is not yet stored depends on the due time.
+  // Store the identity now. An identity that is not yet stored is derived from the due time, which is about to change.
   const identity = runner.identityOf({ id, key }, timer)
   runner.changeTimers(
     key,

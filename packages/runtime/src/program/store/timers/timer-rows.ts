@@ -6,7 +6,7 @@ import type { ProgramMachine } from '../../state/machine.ts'
 import { failureLogIn, isTask, isTimer } from './stored-timers.ts'
 import type { StoredTimers } from './stored-timers.ts'
 
-/** Larger work is kept and can be retried, but is not listed. */
+/** The arguments of larger work are not shown. The work is still kept, and can be retried. */
 const SHOWN_LENGTH_MAX = 32_768
 
 /** Identifies a row. Timers and tasks share their ids. */
