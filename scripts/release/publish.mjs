@@ -9,8 +9,9 @@ import { askRegistry, shell } from './registry.mjs'
 import { main, root } from '../setup.mjs'
 
 /**
- * Publishes each package whose version the registry lacks, and stops at the first failure. Dependencies come first,
- * so that every published package can be installed.
+ * Publishes each package whose version the registry lacks, and stops at the first failure. Dependencies come first.
+ *
+ * npm hides a new version while it scans it. Only the conflict of a second upload then shows that the version exists.
  * @param {string} folder of the tarballs
  * @param {readonly { name: string, manifest: Record<string, any> }[]} packages
  * @param {readonly string[]} options of npm
@@ -24,7 +25,17 @@ export function publish(folder, packages, options) {
       continue
     }
     const args = ['publish', `./${tarballOf(one.name)}`, ...options]
-    const { status, error } = spawnSync('npm', args, { cwd: folder, shell, stdio: 'inherit' })
+    const { status, error, stderr } = spawnSync('npm', args, {
+      cwd: folder,
+      shell,
+      encoding: 'utf8',
+      stdio: ['inherit', 'inherit', 'pipe'],
+    })
+    if (status !== 0 && /\bE409\b[^]*previously (staged|published)/.test(stderr)) {
+      console.log(`Skipped ${release}, which npm has received but does not list yet.`)
+      continue
+    }
+    process.stderr.write(stderr ?? '')
     const remedy = 'run again to continue, after a pause if the error is E429 (rate limit)'
     if (status !== 0) throw error ?? new Error(`publishing ${name} failed; ${remedy}`)
   }

@@ -17,6 +17,7 @@ it('publish starts with dependencies, skips existing versions, stops at a failur
   ])
   const uploads: string[] = []
   let refused: string | undefined = '@quorate/c'
+  let scanned: string | undefined = undefined
   const server = createServer((request, response) => {
     const name = decodeURIComponent(String(request.url).slice(1))
     const known = published.get(name) ?? []
@@ -28,6 +29,13 @@ it('publish starts with dependencies, skips existing versions, stops at a failur
         return
       }
       uploads.push(name)
+      if (name === scanned) {
+        const error = 'Cannot publish over previously staged version "1.0.0".'
+        response
+          .writeHead(409, { 'content-type': 'application/json' })
+          .end(JSON.stringify({ error }))
+        return
+      }
       if (name !== refused) published.set(name, [...known, '1.0.0'])
       response.writeHead(name === refused ? 403 : 201).end('{}')
     })
@@ -53,4 +61,7 @@ it('publish starts with dependencies, skips existing versions, stops at a failur
   refused = undefined
   expect(await publish(packages.slice(1))).toContain('Skipped @quorate/b@1.0.0')
   expect(uploads).toEqual(['@quorate/b', '@quorate/c', '@quorate/c'])
+
+  published.delete((scanned = '@quorate/b'))
+  expect(await publish(packages.slice(1))).toMatch(/b@1.0.0, which npm has received[^]*c@1.0.0/)
 })

@@ -28,6 +28,7 @@ it.each([
   ['/extend/sharded-store#timers', '/custom-stores/timers'],
   ['/extend/call-a-store#http', '/custom-stores/calls#http'],
   ['/extend/change-a-store', '/custom-stores/migrations'],
+  ['/extend/compose-a-store#add-a-host', '/extend/choose-parts#add-a-host'],
   ['/extend/end-users', '/custom-stores/end-users'],
   ['/extend/tasks', '/custom-stores/tasks'],
   ['/extend/test-a-store', '/custom-stores/testing'],

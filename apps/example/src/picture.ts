@@ -43,17 +43,12 @@ const names = new Set<string>()
 const links = new Map<string, Link>()
 const reading = new Set<string>()
 let placement: ShardMap
-/** By group. A shard that was created since the last action has no entry. */
+/** By group. Empty until the first action, since a new cluster moves replicas by itself. A newer shard has no entry either. */
 let votersBefore = new Map<string, readonly string[]>()
-
-function noteVoters(): void {
-  votersBefore = new Map(layoutOf(placement).shards.map(({ group, voters }) => [group, voters]))
-}
 
 /** Reads the shard map and the links for the first picture. */
 export async function openPicture(): Promise<void> {
   placement = await callAny('placement', { timeoutMs: 30_000 })
-  noteVoters()
   await readNames().catch(() => {})
   await refresh()
 }
@@ -61,7 +56,7 @@ export async function openPicture(): Promise<void> {
 /** Marks the moment in the chart, and counts moved replicas from now on. */
 export function noteAction(label: string): void {
   markAction(label)
-  noteVoters()
+  votersBefore = new Map(layoutOf(placement).shards.map(({ group, voters }) => [group, voters]))
 }
 
 /** Shows a new link even while the keys cannot be listed, because another shard has no quorum. */

@@ -29,6 +29,24 @@ function packageItems(target: 'packages' | 'api'): DefaultTheme.SidebarItem[] {
   }))
 }
 
+/** These pages of the folder `extend` have a heading of their own. */
+const COMPOSING = [
+  'build-a-sharded-store',
+  'operate-a-composed-store',
+  'choose-parts',
+  'swap-a-part',
+]
+const extend = pages('extend', [
+  ...COMPOSING,
+  'state-machines',
+  'operate-a-group',
+  'simulation',
+  'storage',
+  'transport',
+  'consensus',
+  'partitioner',
+])
+
 const manual: DefaultTheme.SidebarItem[] = [
   {
     text: 'Get started',
@@ -47,6 +65,7 @@ const manual: DefaultTheme.SidebarItem[] = [
     items: pages('use-one-package', ['shard-redis', 'leader-election', 'bare-core', 'web-workers']),
     collapsed: false,
   },
+  { text: 'Compose a store', items: extend.slice(0, COMPOSING.length), collapsed: false },
   {
     text: 'Develop',
     items: pages('develop', [
@@ -110,23 +129,7 @@ const manual: DefaultTheme.SidebarItem[] = [
     items: pages('concepts', ['overview', 'guarantees', 'sharding']),
     collapsed: true,
   },
-  {
-    text: 'Extend',
-    items: pages('extend', [
-      'build-a-sharded-store',
-      'operate-a-composed-store',
-      'compose-a-store',
-      'swap-a-part',
-      'state-machines',
-      'operate-a-group',
-      'simulation',
-      'storage',
-      'transport',
-      'consensus',
-      'partitioner',
-    ]),
-    collapsed: true,
-  },
+  { text: 'Extend', items: extend.slice(COMPOSING.length), collapsed: true },
   {
     text: 'Reference',
     items: pages('reference', ['cli', 'configuration', 'store-options']),

@@ -15,6 +15,7 @@ export const redirects = {
       '#operate-it': '/custom-stores/operation',
     },
   },
+  '/extend/compose-a-store': { to: '/extend/choose-parts' },
   '/extend/call-a-store': { to: '/custom-stores/calls' },
   '/extend/durable-state': {
     to: '/extend/state-machines',
@@ -48,7 +49,7 @@ export const redirects = {
       '#upgrade-from-020': '/operate/upgrades#older-releases',
       '#upgrade-from-010': '/operate/upgrades#older-releases',
       '#upgrade-from-000': '/operate/upgrades#older-releases',
-      '#limitations': '/troubleshoot/known-issues#data-of-release-010',
+      '#limitations': '/operate/upgrades#older-releases',
     },
   },
   '/operate/records': { to: '/custom-stores/records' },

@@ -14,6 +14,7 @@ import { CLI } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const PATIENT = { timeout: 60_000 }
+const WITH_SECRETS = { ...process.env, PEER_SECRET: 's'.repeat(32), QUORATE_TOKEN: 't'.repeat(32) }
 
 function blocksOf(page: string, language: string): string[] {
   const blocks = readFileSync(join(ROOT, page), 'utf8').matchAll(/^```(\w+).*\n([^]*?)^```/gm)
@@ -33,12 +34,23 @@ async function bundle(contents: string, platform: 'node' | 'browser'): Promise<s
   return outputFiles[0]!.text
 }
 
-/** Runs a program once per ID, with free ports in place of 7001 to 7004 and 8001 to 8004. */
-async function startAll(code: string, ids: readonly string[], env = process.env) {
-  const ports = await freePorts(8)
+/** A reader's directory, and free ports in place of 7001 to 7004 and 8001 to 8004. */
+async function newProject() {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-guide-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  return { cwd, ports: await freePorts(8) }
+}
+
+/** Runs a program once per ID. */
+async function startAll(
+  code: string,
+  ids: readonly string[],
+  env = process.env,
+  project?: Awaited<ReturnType<typeof newProject>>,
+) {
+  const { cwd, ports } = project ?? (await newProject())
   const local = (text: string) =>
     text.replaceAll(/([78])00([1-4])/g, (_, row, n) => String(ports[(row - 7) * 4 + (n - 1)]))
-  const cwd = mkdtempSync(join(tmpdir(), 'quorate-guide-'))
   const banner = "const require = process.getBuiltinModule('module').createRequire(import.meta.url)"
   writeFileSync(join(cwd, 'main.mjs'), `${banner}\n${await bundle(local(code), 'node')}`)
   const hosts = ids.map((id) => {
@@ -51,7 +63,6 @@ async function startAll(code: string, ids: readonly string[], env = process.env)
   onTestFinished(async () => {
     for (const { child } of hosts) child.kill('SIGKILL')
     await Promise.all(hosts.map(({ closed }) => closed))
-    rmSync(cwd, { recursive: true })
   })
   return hosts
 }
@@ -90,9 +101,11 @@ it('the election guide replaces a killed leader, and replicates the configuratio
   for (const host of hosts) await expect.poll(() => host.output, PATIENT).toContain('theme: dark')
 })
 
-it('the sharded store guide grows by a host, and repairs a lost host', async () => {
+it('the sharded store guide grows by a host and repairs a lost host, and the operations guide continues on its data', async () => {
   const [code] = blocksOf('docs/extend/build-a-sharded-store.md', 'ts')
-  const [first, second, third, fourth] = await startAll(code!, ['7001', '7002', '7003', '7004'])
+  const project = await newProject()
+  const hosts = await startAll(code!, ['7001', '7002', '7003', '7004'], process.env, project)
+  const [first, second, third, fourth] = hosts
   /** Types a line, and returns what the host prints for it. */
   async function type(host: typeof first, line: string): Promise<unknown> {
     host!.output = ''
@@ -116,11 +129,21 @@ it('the sharded store guide grows by a host, and repairs a lost host', async () 
   await expect.poll(() => type(fourth, 'stock apples'), PATIENT).toBe(5)
   await expect.poll(replicas, { ...PATIENT, interval: 500 }).toEqual([8, 8, 8])
   expect(await type(second, `remove ${first!.id}`)).toBe('done')
+
+  for (const { child } of hosts) child.kill('SIGINT')
+  await Promise.all(hosts.map(({ closed }) => closed))
+  const [next] = blocksOf('docs/extend/operate-a-composed-store.md', 'ts')
+  const ids = ['7002 8002', '7003 8003', '7004 8004']
+  const operated = await startAll(next!, ids, WITH_SECRETS, project)
+  const urls = operated.map(({ id }) => `http://127.0.0.1:${id.split(' ')[1]}`)
+  for (const url of urls)
+    await expect.poll(async () => (await fetch(`${url}/readyz?strict`)).status, PATIENT).toBe(200)
+  expect(await (await fetch(`${urls[0]}/apples`)).text()).toBe('6')
 })
 
 it('the operations guide serves probes, metrics and the command line, and stops on SIGTERM', async () => {
   const [code] = blocksOf('docs/extend/operate-a-composed-store.md', 'ts')
-  const env = { ...process.env, PEER_SECRET: 's'.repeat(32), QUORATE_TOKEN: 't'.repeat(32) }
+  const env = WITH_SECRETS
   const [first, ...others] = await startAll(code!, ['7001 8001', '7002 8002', '7003 8003'], env)
   const address = `127.0.0.1:${first!.id.split(' ')[1]}`
   const get = (path: string) => fetch(`http://${address}${path}`)
