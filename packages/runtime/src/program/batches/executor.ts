@@ -130,7 +130,6 @@ export class Executor {
 
   /**
    * Defers the next batch until the host has read its sockets, so that the requests of all connections share the batch.
-   * leaves the
    * Deferring also takes the batch out of the asynchronous context of the caller that happens to be first.
    */
   #schedule(): void {
