@@ -1,8 +1,8 @@
-// Many frames in one WebSocket message: a varint length before each, from the first byte after
-// the kind to the end. The same layout serves peers and, without the kind, clients.
+// Batches several frames into one WebSocket message. Each frame is prefixed with its length as a varint. Peer messages start
+// with a kind byte before the batch; client messages have no kind byte.
 import { QuorateError } from '@quorate/core'
 
-/** Most frames in one message; beyond, the next message begins. */
+/** Maximum number of frames in one message. Further frames go into the next message. */
 export const BATCH_FRAMES_MAX = 65_536
 
 /** Bytes that a frame takes in a batch. */
@@ -17,7 +17,7 @@ function lengthBytes(length: number): number {
   return length < 0x10000000 ? 4 : 5
 }
 
-/** Writes a frame behind its length and returns where the next one goes. */
+/** Writes a length-prefixed frame at `start`, and returns the offset of the next frame. */
 export function writeFrame(target: Uint8Array, start: number, frame: Uint8Array): number {
   let at = start
   let rest = frame.length
@@ -31,9 +31,9 @@ export function writeFrame(target: Uint8Array, start: number, frame: Uint8Array)
 }
 
 /**
- * The frames from `start` to `end`: views into `data`.
+ * Returns the frames between `start` and `end` as views into `data`.
  *
- * @throws QuorateError `MALFORMED` unless they fill it exactly, none over `frameBytesMax`
+ * @throws QuorateError `MALFORMED` if the frames do not fill the range exactly, or a frame exceeds `frameBytesMax`
  */
 export function readFrames(
   data: Uint8Array,
@@ -57,7 +57,7 @@ export function readFrames(
     if (length > end - at) throw malformed(`${length} bytes expected, ${end - at} left`)
     if (length > frameBytesMax) throw malformed(`a frame of ${length} bytes, over the limit`)
     if (frames.length === BATCH_FRAMES_MAX) throw malformed('too many frames in one message')
-    // A plain Uint8Array: the `slice` of a Buffer would be a view that looks like a copy.
+    // Return a plain Uint8Array, because `slice` on a Buffer returns a view where callers expect a copy.
     frames.push(new Uint8Array(data.buffer, data.byteOffset + at, length))
     at += length
   }

@@ -67,7 +67,7 @@ interface PlatformSocket {
   close(code?: number, reason?: string): void
 }
 
-/** A browser has no event for a socket that has room again: `bufferedAmount` is read this often. */
+/** Polling interval for `bufferedAmount`. Browsers have no event that signals a drained send buffer. */
 const ROOM_CHECK_MS = 10
 
 /**
@@ -140,7 +140,8 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       return connection
     },
   }
-  // This dialer cannot tell a refusal from an outage, and a browser's token is usually an end user's, which proxies must not log.
+  // Browsers get no token dialers: this dialer cannot distinguish a refusal from an outage, and a browser's token usually
+  // belongs to an end user, so proxies must not log it.
   const isBrowser = Reflect.get(globalThis, 'location') !== undefined
   if (options.protocols === undefined && !isBrowser)
     tokenDialers().set(dialer, (authorization) => ({
@@ -164,7 +165,7 @@ function connect(address: string, protocols: readonly string[] = []): PlatformSo
     return socket
   } catch (cause) {
     const message = `not the address of a host: ${shownAddress(address)}`
-    // The cause quotes the address too.
+    // The cause quotes the full address, so omit it if the address had to be redacted.
     throw new QuorateError(
       'INVALID_ARGUMENT',
       message,
@@ -206,7 +207,8 @@ function platformConnection(
   // `onclose`, which follows, reports the error; without a listener some platforms throw.
   socket.onerror = () => {}
   socket.onmessage = ({ data }) => {
-    // With `binaryType` as above there are texts and buffers, also buffers of another realm.
+    // With `binaryType` set to 'arraybuffer', the data is a string or an ArrayBuffer. Test for the string, because the
+    // ArrayBuffer may come from another realm.
     const isText = typeof data === 'string'
     const fault = isText
       ? 'a text message'
@@ -218,7 +220,7 @@ function platformConnection(
   return connection
 }
 
-/** A close frame holds 123 bytes of reason; ASCII keeps bytes and characters the same. */
+/** The reason in a close frame is limited to 123 bytes. Restricting it to ASCII makes each character one byte. */
 function shortReason(reason: string): string {
   return reason.replace(/[^\x20-\x7e]/g, '?').slice(0, 123)
 }

@@ -1,5 +1,5 @@
-// An established connection to a peer: coalesces what one turn of the event loop sends, keeps the
-// bulk lane out of the fast lane's way, and notices when the other side has gone silent.
+// An established connection to a peer. It batches the frames sent in one event loop turn, keeps bulk frames from delaying
+// the fast lane, and detects an unresponsive peer.
 import type { Socket } from 'node:net'
 import {
   isQuorateError,
@@ -36,7 +36,7 @@ export interface ChannelOwner {
   /** Schedules {@link Channel.flush} for the end of this turn. */
   schedule(channel: Channel): void
   onFrame(channel: Channel, frame: Uint8Array): void
-  /** It has ended; called once. */
+  /** Called once, when the channel has ended. */
   onEnd(channel: Channel, reason: string): void
 }
 
@@ -71,7 +71,7 @@ export class Channel {
     this.#sender = new PacedSender(ws)
     this.#owner = owner
     const { sendQueueBytesMax } = owner.limits
-    // The queue of a busy link is never empty: a large frame must not have to wait for that.
+    // Accept an oversized frame while the queue is at most half full, because the queue of a busy link is never empty.
     this.#queue = new SendQueue(sendQueueBytesMax, messageMemory(), sendQueueBytesMax / 2)
     this.#tagBytes = peer.seals === undefined ? 0 : TAG_BYTES
     ws.on('message', this.#onMessage)
@@ -83,7 +83,7 @@ export class Channel {
     return this.#ended
   }
 
-  /** Grows with everything that the peer sends, also an answer to a ping. */
+  /** Total bytes received from the peer, including pongs. */
   get bytesRead(): number {
     return this.#socket.bytesRead
   }
@@ -108,7 +108,7 @@ export class Channel {
     this.#write(kind.bulk, this.#queue.take('bulk', 0, 1, this.#tagBytes))
   }
 
-  /** One check of the connection, at even intervals. */
+  /** Runs one liveness check. The owner calls this at a fixed interval. */
   check(): void {
     const fault = this.#liveness.check()
     if (fault !== undefined) this.abort(fault)
@@ -132,7 +132,7 @@ export class Channel {
     this.#ws.close(code, reason.slice(0, 120))
   }
 
-  /** Ends it at once. */
+  /** Terminates the connection without sending the queued messages. */
   abort(reason: string): void {
     this.#end(reason)
     this.#ws.terminate()
@@ -222,7 +222,10 @@ export class Channel {
   }
 }
 
-/** Not from Node's shared pool: a message waits in the socket, and would keep a whole page of other data. */
+/**
+ * Returns an allocator for outgoing messages. It avoids Node's shared buffer pool, because a message that waits in the
+ * socket would keep a whole page of unrelated data alive.
+ */
 function messageMemory(): (bytes: number) => Uint8Array<ArrayBuffer> {
   const pool = new BytePool()
   return (bytes) =>

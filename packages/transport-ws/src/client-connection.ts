@@ -1,5 +1,5 @@
-// One end of a client's connection, the same in a server, in a program and in a browser: frames
-// of one callback travel in one message, and everything that waits is bounded.
+// One end of a client connection, shared by the server, the Node client and the browser client. Frames sent during one
+// callback are batched, and the send queue is bounded.
 import {
   isQuorateError,
   type Connection,
@@ -16,11 +16,11 @@ const SOCKET_BYTES_MAX = 1_048_576
 
 /** Bounds of one connection. */
 export interface ConnectionLimits {
-  /** Largest frame of the other side. */
+  /** Maximum size of a received frame. */
   readonly frameBytesMax: number
-  /** Largest frame to the other side. Default: `frameBytesMax`. */
+  /** Maximum size of a sent frame. Default: `frameBytesMax`. */
   readonly sentBytesMax?: number | undefined
-  /** Most bytes that wait to be sent. */
+  /** Maximum size of the send queue, in bytes. */
   readonly queueBytesMax: number
   /** Whether the host is short of memory, so that senders should wait early. */
   readonly isTight?: (() => boolean) | undefined
@@ -68,7 +68,7 @@ export class ClientConnection implements Connection {
     this.#handlers = handlers
   }
 
-  /** The memory of unsent messages, in its queue and in the socket. */
+  /** Memory used by unsent messages, in the send queue and in the socket. */
   get heldBytes(): number {
     return this.#queue.heldBytes + this.#socket.bufferedAmount
   }
@@ -123,7 +123,7 @@ export class ClientConnection implements Connection {
     if (!this.#closing) this.#handlers?.onPartialFrame?.()
   }
 
-  /** The socket is gone. */
+  /** Records that the socket has closed, and calls `onClose` once. */
   ended(reason: string): void {
     this.#closing = true
     if (this.#ended) return
@@ -145,7 +145,10 @@ export class ClientConnection implements Connection {
     waiter?.()
   }
 
-  /** The socket may have room: sends more of what waits. Returns whether anything does, or a new frame would. */
+  /**
+   * Called when the socket may accept more data; schedules a flush of any queued frames. Returns true while frames are
+   * queued or the socket is still full.
+   */
   readonly #onRoom = (): boolean => {
     if (this.#closing) return false
     const waits = this.#queue.waits('fast')

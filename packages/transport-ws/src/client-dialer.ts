@@ -112,19 +112,20 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
     queueBytesMax: positive('queueBytesMax', options.queueBytesMax, 8_388_608),
   }
   const lookUp = sharedLookups()
-  /** Addresses whose last dial was not a patient one, and has not opened. */
+  /** Addresses whose last dial used the short per-address timeout and has not opened. See {@link addressLimit}. */
   const hurried = new Set<string>()
   const dialer: ClientDialer = {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true)
         throw abortError(signal, `connecting to ${shownAddress(address)}`)
-      // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
+      // The default timeout excludes the DNS lookup. The resolver has its own timeout, and by default needs five seconds to
+      // skip a name server that is down.
       const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
       const isPatient = hurried.delete(address)
       const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp, isPatient)
       answerPings(ws)
       if (!isPatient) hurried.add(address)
-      // In the turn in which it opens: the first frame may be right behind.
+      // Attach the handlers synchronously on 'open', because the first frame may follow immediately.
       return opened(ws, address, options.tls, { clock, timeoutMs, signal, lookup }, (socket) => {
         hurried.delete(address)
         const { connection, check } = nodeConnection(ws, socket, limits)
@@ -151,8 +152,8 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
 }
 
 /**
- * Looks up each name once at a time. A lookup cannot be cancelled, and Node runs only a few at once:
- * those of abandoned dials would queue up until no dial gets its answer in time.
+ * Shares one DNS lookup among concurrent dials of a name. Lookups cannot be cancelled and Node runs only a few at once, so
+ * the lookups of abandoned dials would otherwise queue up until every dial times out.
  */
 function sharedLookups(): LookupFunction {
   const running = new Map<string, Parameters<LookupFunction>[2][]>()
@@ -164,12 +165,12 @@ function sharedLookups(): LookupFunction {
       running.delete(key)
       for (const each of waiting.splice(0)) each(...result)
     })
-    // Not before the call, which may throw or answer at once.
+    // Register the lookup only after the call, because `dns.lookup` may throw or call back synchronously.
     if (waiting.length > 0) running.set(key, waiting)
   }
 }
 
-/** The lookup of one connection. Node begins it when it makes the socket, and only for a name. */
+/** Tracks the DNS lookup of one connection. Node starts it when it creates the socket, unless the host is an IP address. */
 class Lookup {
   isPending = false
   onAnswer: (() => void) | undefined
@@ -270,7 +271,8 @@ function connect(
     maxPayload: payloadBytesMax(frameBytesMax),
     maxFragments: FRAGMENTS_MAX,
     autoPong: false,
-    // Masks guard proxies against pages that choose what is sent; a program chooses its own bytes.
+    // Use a zero mask. Masking protects proxies from bytes chosen by untrusted web pages, which does not apply to a Node
+    // client.
     generateMask: (mask) => void mask.fill(0),
     lookup,
     ...addressLimit(isPatient),
@@ -281,7 +283,7 @@ function connect(
     return new WebSocket(address, options)
   } catch (cause) {
     const message = `not the address of a host: ${shownAddress(address)}`
-    // The cause quotes the address too.
+    // The cause quotes the full address, so omit it if the address had to be redacted.
     throw new QuorateError(
       'INVALID_ARGUMENT',
       message,

@@ -1,4 +1,4 @@
-// Accepts clients over WebSocket, with what keeps strangers from holding more than their share.
+// Accepts client connections over WebSocket, and limits the connections and memory that clients can use.
 import type { IncomingMessage } from 'node:http'
 import type { TlsOptions } from 'node:tls'
 import {
@@ -230,7 +230,7 @@ class WsListener implements WebSocketListener {
         1_000,
       ),
       handshakeTimeoutMs: positive('handshakeTimeoutMs', options.handshakeTimeoutMs, 5_000),
-      // One text in place of a list would match each of its parts.
+      // Wrap a single string in an array. Otherwise `includes` would match any substring of it.
       origins: [options.origins ?? []].flat(),
       hosts: [options.hosts ?? []]
         .flat()
@@ -286,7 +286,7 @@ class WsListener implements WebSocketListener {
       this.#options.waitingBytesMax === undefined ? (context.responses ?? incoming) : incoming
     const limits = {
       frameBytesMax,
-      // A host sizes its answers by its own limit.
+      // The host sizes its responses by its own frame limit, which may exceed the listener's.
       sentBytesMax: Math.max(frameBytesMax, context.limits.frameBytesMax),
       queueBytesMax: this.#queueBytesMax,
       isTight: () => outgoing.isTight,
@@ -313,7 +313,7 @@ class WsListener implements WebSocketListener {
 
   #scheduleChecks(): void {
     this.#checks = this.#context?.clock.setTimer(this.#checkIntervalMs, () => {
-      // First, since a handler may close the listener during a check.
+      // Reschedule first, so that a handler that closes the listener during a check cancels the new timer.
       this.#scheduleChecks()
       for (const each of this.#connections) each.check()
     })

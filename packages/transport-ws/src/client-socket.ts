@@ -1,5 +1,5 @@
-// A client's connection over a socket of `ws`, at either end: what Node adds to the part that
-// also runs in a browser.
+// The Node-specific part of a client connection, used at both ends. It adapts a `ws` socket to ClientConnection, which also
+// runs in browsers.
 import type { Socket } from 'node:net'
 import type { FairPool } from '@quorate/core'
 import type { RequestBudget } from '@quorate/core/internal'
@@ -11,14 +11,14 @@ import { PacedSender } from './paced-sender.ts'
 import { PartialMessage } from './partial-message.ts'
 import { printable } from './wire.ts'
 
-// Frames leave when the current callback ends: waiting for another turn would add latency. Bound when the module is
-// loaded: a test that replaces the timers later does not delay frames.
+// Frames are flushed when the current callback ends, since waiting for the next event loop turn would add latency.
+// `nextTick` is bound at load time so that fake timers installed later do not delay frames.
 const soon = process.nextTick.bind(process)
 
-/** A connection, and what its owner must call and do. */
+/** A client connection and its liveness check. */
 export interface NodeConnection {
   readonly connection: ClientConnection
-  /** One check of the connection, at even intervals. */
+  /** Runs one liveness check. The owner calls this at a fixed interval. */
   check(): void
 }
 
@@ -33,7 +33,7 @@ export interface ConnectionBudget {
   readonly requests?: RequestBudget | undefined
 }
 
-/** Makes a connection over an open socket; its memory counts in `budget`, if there is one. */
+/** Creates a connection over an open socket. Its memory is charged to `budget`, if given. */
 export function nodeConnection(
   ws: WebSocket,
   socket: Socket,
@@ -119,7 +119,7 @@ function closeReason(code: number, reason: string): string {
   return reason === '' ? `closed with code ${code}` : printable(reason)
 }
 
-/** A close frame holds 123 bytes of reason. */
+/** The reason in a close frame is limited to 123 bytes. */
 function shortReason(reason: string): string {
   return printable(reason).slice(0, 123)
 }

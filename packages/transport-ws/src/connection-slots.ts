@@ -1,7 +1,7 @@
 // The limits on the connections of a listener, in total and per address. Users share both fairly (ADR 75).
 import { fairPool, type Clock, type FairPool, type PoolShare } from '@quorate/core'
 
-/** The place of one connection within both limits. */
+/** One connection's share of the total limit and of the per-address limit. */
 export type Slot = Pick<PoolShare, 'assign' | 'close'>
 
 /** Counts the connections of one listener. */

@@ -8,9 +8,9 @@ import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
 
 /**
- * Node gives up each address of a name but the last after 250 ms by default, which is less than a
- * round trip to a distant host. Only every second dial waits longer: the others get past many silent
- * addresses within their time limit.
+ * Returns the connect timeout for each IP address of a host name. By default, Node abandons every address but the last after
+ * 250 ms, which is less than a round trip to a distant host. Every second dial is "patient" and waits longer. The other
+ * dials keep the default, so that they can skip many unresponsive addresses before they time out.
  */
 export function addressLimit(isPatient: boolean): { autoSelectFamilyAttemptTimeout?: number } {
   return isPatient ? { autoSelectFamilyAttemptTimeout: 1_250 } : {}
@@ -21,12 +21,12 @@ export interface DialOptions {
   readonly url: string
   readonly headers?: Record<string, string>
   readonly clock: Clock
-  /** Time until it must be open, from when its address is known. */
+  /** Timeout for opening the WebSocket. It starts after the DNS lookup. */
   readonly timeoutMs: number
   /** See {@link addressLimit}. */
   readonly isPatient?: boolean
   readonly payloadBytesMax: number
-  /** Certificates, and the check of the other side's; for `wss:` only. */
+  /** The certificates and the check of the peer's certificate. Only for `wss:`. */
   readonly tls?:
     | (SecureContextOptions & {
         readonly checkServerIdentity: (
@@ -37,7 +37,7 @@ export interface DialOptions {
     | undefined
   onOpen(ws: WebSocket, socket: Socket): void
   /**
-   * It failed before it was open; called at most once, and never after `onOpen`.
+   * Called if the dial fails before the WebSocket opens: at most once, and never after `onOpen`.
    *
    * @param isVerified - whether the other side had shown the peer's certificate, which proves that the peer is running
    */
@@ -65,7 +65,8 @@ export function dial(options: DialOptions): WebSocket {
     })
   }
   const ws = new WebSocket(options.url, {
-    // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
+    // Start the timer after the DNS lookup. The resolver has its own timeout, and by default needs five seconds to skip a
+    // name server that is down.
     lookup(name, how, done) {
       dns.lookup(name, how, (...result) => {
         startTimer()
@@ -83,7 +84,7 @@ export function dial(options: DialOptions): WebSocket {
     maxPayload: options.payloadBytesMax,
     maxFragments: FRAGMENTS_MAX,
     autoPong: false,
-    // Masks guard proxies against pages that choose what is sent; a host chooses its own bytes.
+    // Use a zero mask. Masking protects proxies from bytes chosen by untrusted web pages, which does not apply to a host.
     generateMask: (mask) => void mask.fill(0),
     // The types of `ws` give `checkServerIdentity` another result type than TLS requires.
     ...(options.tls === undefined ? {} : (secure as unknown as ClientOptions)),
@@ -100,7 +101,7 @@ export function dial(options: DialOptions): WebSocket {
     timer?.cancel()
     options.onOpen(ws, socket as Socket)
   })
-  // Stays for good: an error without a listener would end the process.
+  // This listener is never removed, because an unhandled 'error' event would crash the process.
   ws.on('error', (error) => fail(messageOf(error)))
   ws.once('close', (code) => fail(`closed with code ${code}`))
   return ws

@@ -6,10 +6,10 @@ import type { Hello } from './wire.ts'
 
 /** How long a process that has restarted on its disk waits for the previous connection to answer a ping. */
 const RESTART_WAIT_MS = 1_000
-/** How long a refusal counts beyond the backoff, after which the refused process has dialed again. */
+/** How long a refusal is remembered beyond the maximum backoff. By then, the refused process has dialed again. */
 const REFUSAL_MS = 2_000
 
-/** The last ping that a new process has caused. */
+/** The latest ping sent on an existing connection because a new process claimed the same ID. */
 interface Challenge {
   readonly run: string
   readonly bytesRead: number
@@ -29,12 +29,12 @@ export class Duplicates {
   }
 
   /**
-   * Checks the hello of a peer that is connected through `channel`. A refused peer dials again.
+   * Checks a hello whose ID is already connected through `channel`. A refused peer dials again.
    *
-   * Another disk retires the connected one permanently. It therefore waits until the liveness checks have ended the
-   * connection, so that a host that only pauses keeps its place.
+   * Accepting a process with a different disk would permanently retire the connected disk. Such a process must therefore
+   * wait until the liveness checks have closed the connection, so that a host that is only paused is not replaced.
    *
-   * @throws QuorateError `UNAUTHORIZED` if the connected process has responded, `CONFLICT` if it still may
+   * @throws QuorateError `UNAUTHORIZED` if the connected process has responded, `CONFLICT` if it may still respond
    */
   check(channel: Channel, hello: Hello): void {
     const [run, connected] = [hello.instance.join(), channel.peer.hello]
@@ -53,13 +53,14 @@ export class Duplicates {
     this.#refusals.set(instance.join(), this.#clock.now())
   }
 
-  /** A peer has accepted this process, so the other one is gone. */
+  /** A peer has accepted this process, so the other process with this ID is gone. */
   onAccepted(): void {
     this.#refusals.clear()
   }
 
   /**
-   * Lets a duplicate continue only with the peers that have refused it. A peer that has just restarted would accept it.
+   * While this process is being refused as a duplicate, allows handshakes only with the peers that refused it. A peer that
+   * has just restarted has no connection to the original process, and would accept the duplicate.
    *
    * @throws QuorateError `CONFLICT` for another peer
    */

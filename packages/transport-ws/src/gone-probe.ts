@@ -47,7 +47,7 @@ export function probeGone(options: GoneProbeOptions): () => void {
   return cancel
 }
 
-/** Completes TLS where the peer expects it, because the peer warns of a handshake that breaks off. */
+/** Connects with TLS if the peer expects it, because the peer logs a warning for an aborted TLS handshake. */
 function open({ url, tls }: GoneProbeOptions): Socket {
   const { hostname, port: given, protocol } = new URL(url)
   const host = hostname.replace(/^\[|\]$/g, '')

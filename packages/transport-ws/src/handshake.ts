@@ -22,27 +22,27 @@ import {
   type Refusal,
 } from './wire.ts'
 
-/** The data of a host for its handshakes. */
+/** The information that a host presents in its handshakes. */
 export interface Identity {
   readonly context: TransportContext
-  /** Drawn when the transport starts. */
+  /** Random ID of this run of the transport. */
   readonly instance: Uint8Array
   /** The secrets now in use. */
   keys(): readonly SharedKey[]
 }
 
-/** What else decides in one handshake. */
+/** The checks that the transport adds to a handshake. */
 export interface Judge {
   /**
-   * Whether a host may be a peer, after everything else agreed.
+   * Checks that a host is allowed as a peer. Called once the cluster, wire version and host names have matched.
    *
-   * @throws QuorateError where it may not
+   * @throws QuorateError if the host is not allowed
    */
   checkPeer(hello: Hello): void
   /**
    * The acceptor's final check of an authenticated peer.
    *
-   * @throws QuorateError where there is no place for it
+   * @throws QuorateError if the connection cannot be accepted
    */
   admit(hello: Hello): void
 }
@@ -51,18 +51,18 @@ export interface Judge {
 export interface Peer {
   readonly id: NodeId
   readonly hello: Hello
-  /** Seals what is sent, and opens what comes, where the hosts share a secret. */
+  /** Authenticates sent messages and verifies received ones; `undefined` without a shared secret. */
   readonly seals: { readonly send: Seal; readonly receive: Seal } | undefined
 }
 
-/** What a message led to: what to send, and the verdict once there is one. */
+/** The result of handling a message: the replies to send and, once the handshake ends, the peer or the refusal. */
 export interface HandshakeStep {
   readonly send: readonly Uint8Array[]
   readonly peer?: Peer | undefined
   readonly refusal?: (Refusal & { readonly by: 'us' | 'them' }) | undefined
 }
 
-/** A fresh identity of a run of this host. */
+/** Generates the random ID of one run of this host. */
 export function drawInstance(): Uint8Array {
   return new Uint8Array(randomBytes(INSTANCE_BYTES))
 }
@@ -124,7 +124,7 @@ export class Handshake {
       return { send: [], refusal: { ...message.refusal, by: 'them' } }
     }
     if (message.kind === 'hello' && this.#state === 'hello') {
-      // The bytes are kept and hashed later: they must not change under us.
+      // Keep the hello, because the proofs and the message keys are computed from it later.
       this.#theirs = bytes.slice()
       return this.#role === 'dialer' ? this.#answered(message.hello) : this.#greeted(message.hello)
     }
@@ -149,7 +149,7 @@ export class Handshake {
     return { send: [encodeHello({ ...bare, proof: proof ?? EMPTY })] }
   }
 
-  /** Dialer: the acceptor has answered, with its proof. */
+  /** Dialer: handles the acceptor's hello, which carries the acceptor's proof. */
   #answered(hello: Hello): HandshakeStep {
     this.#check(hello)
     const keys = this.#identity.keys()
@@ -173,7 +173,7 @@ export class Handshake {
     return { send: [encodeProof(proofOf(this.#key, 'dialer', this.#mine, this.#theirs))] }
   }
 
-  /** Acceptor: the dialer's proof. */
+  /** Acceptor: verifies the dialer's proof. */
   #proven(proof: Uint8Array): HandshakeStep {
     const expected = this.#key && proofOf(this.#key, 'dialer', this.#theirs, this.#mine)
     const good = expected === undefined ? proof.length === 0 : sameProof(proof, expected)
@@ -216,7 +216,7 @@ export class Handshake {
     }
   }
 
-  /** The facts that both sides check, the most informative ones first. */
+  /** Validates a hello, on either side. The checks with the most informative errors come first. */
   #check(hello: Hello): void {
     this.#peer = hello
     const { context } = this.#identity

@@ -1,5 +1,5 @@
-// The HTTP side of accepting WebSockets, for hosts and for clients: binds a port or joins a server,
-// and rejects connections above the limits, slow handshakes, and pages that are not allowed.
+// The HTTP side of accepting WebSockets, for peers and clients. It binds its own port or attaches to an existing ("joined")
+// server, and rejects connections above the limits, slow handshakes, and disallowed origins.
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer } from 'node:https'
 import { Socket, type AddressInfo } from 'node:net'
@@ -53,27 +53,27 @@ export interface ListenOptions {
 
 /** Which connections to accept. */
 export interface GateOptions {
-  /** Most connections at a time. */
+  /** Maximum number of concurrent connections. */
   readonly connectionsMax: number
-  /** Most connections at a time from one address. */
+  /** Maximum number of concurrent connections from one IP address. */
   readonly connectionsPerAddressMax: number
   /** Time from the connection of a socket to the end of its upgrade and handshake. */
   readonly handshakeTimeoutMs: number
   /** Origins of pages that may connect, exactly as browsers send them. */
   readonly origins: readonly string[]
-  /** Names besides addresses and `localhost` that a browser's request may give as its host, in lower case. */
+  /** Lower-case names allowed in a browser's `Host` header, in addition to IP addresses and `localhost`. */
   readonly hosts: readonly string[]
   /** Largest WebSocket message. */
   readonly payloadBytesMax: number
-  /** Who makes a request; `undefined`: refused. Default: everything is accepted, without a name. */
+  /** Returns the identity of a request, or `undefined` to refuse it. Default: accept every request, without an identity. */
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
-  /** Whether a client that holds back its token is refused before `authenticate` can count a failed sign-in. */
+  /** Whether to refuse token probes, which omit the token, before `authenticate` can count them as failed sign-ins. */
   readonly refusesTokenProbes?: boolean | undefined
   /** The user of an identity. Default: the identity itself. */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
-  /** Decides the status of `/readyz` on an own port. Default: no such route. */
+  /** Decides the status of `/readyz`, except on a joined server. Default: no such route. */
   readonly isReady?: (() => boolean) | undefined
 }
 
@@ -82,14 +82,14 @@ export interface Accepted {
   readonly ws: WebSocket
   readonly socket: Socket
   readonly request: IncomingMessage
-  /** Who it is, where that was asked. */
+  /** The result of `authenticate`; `undefined` without that option. */
   readonly identity: string | undefined
   readonly user: string | undefined
-  /** The handshake is over: the deadline no longer applies. */
+  /** Cancels the deadline. Call this when the handshake has ended. */
   settled(): void
 }
 
-/** What a listening needs besides its options. */
+/** The dependencies and callbacks of a {@link Listening}. */
 export interface ListeningContext {
   readonly clock: Clock
   /** Certificates, if the port uses TLS. */
@@ -101,7 +101,7 @@ export interface ListeningContext {
 /** A socket that counts against the limits until it is closed. */
 interface Counted {
   readonly socket: Socket
-  /** Until its handshake is over. */
+  /** The handshake timeout; `undefined` once the handshake has ended. */
   deadline: Timer | undefined
   /** Absent for a candidate above the limits. */
   slot: Slot | undefined
@@ -116,11 +116,14 @@ export class Listening {
   readonly #owned: boolean
   readonly #wss: WebSocketServer
   readonly #sockets = new Set<Counted>()
-  /** Sockets of the own port, by name: under TLS, what is upgraded is not the socket that was counted. */
+  /**
+   * Sockets accepted on our own port, keyed by {@link nameOf}. With TLS, the upgrade event carries a different socket object
+   * from the one that was counted.
+   */
   readonly #named = new Map<string, Counted>()
   readonly #slots: ConnectionSlots
   readonly #candidates = new Set<Counted>()
-  /** Ends of upgrades to paths of others that nothing has answered yet. */
+  /** One callback per pending upgrade request for another path. It responds with 404 unless another listener has responded. */
   readonly #unclaimed = new Set<() => void>()
   #listened: Promise<void> | undefined
   #closed: Promise<void> | undefined
@@ -137,7 +140,7 @@ export class Listening {
     this.#owned = !options.server
     const { tls } = context
     if (tls !== undefined && this.#owned) checkUsable(tls)
-    // A callback supplies other certificates, so these may be unused.
+    // Skip the key check with `SNICallback`, which may supply other certificates and leave these unused.
     if (tls && this.#owned && !tls.SNICallback) checkKey(tls)
     this.#server = options.server || ownServer(gate, tls)
     this.#wss = new WebSocketServer({
@@ -182,20 +185,20 @@ export class Listening {
       server.once('error', reject)
       server.listen({ port, host, exclusive: true }, () => {
         server.off('error', reject)
-        // A connection that the system could not accept; an error without a listener would end the process.
+        // Report failures to accept a connection. An unhandled 'error' event would crash the process.
         server.on('error', (error) => this.#context.onRejected(error.message, ''))
         resolve()
       })
     }).catch((error: NodeJS.ErrnoException) => {
-      // Also what `listen` throws at once, as for a number that is no port.
+      // This also catches synchronous errors from `listen`, such as an invalid port number.
       throw temporaryListenError(error, host, port) ?? bindError(error, host, port)
     })
   }
 
   /**
-   * New connections get these certificates.
+   * Replaces the certificates for new connections.
    *
-   * @returns whether they do: not without TLS, nor on a joined server
+   * @returns whether they were replaced; false without TLS and on a joined server
    * @throws QuorateError `INVALID_OPTIONS` if they cannot be used; the previous ones stay
    */
   reload(tls: TlsOptions): boolean {
@@ -205,7 +208,7 @@ export class Listening {
     return true
   }
 
-  /** Accepts no more. Resolves when its own server is closed, for which every socket must be gone. */
+  /** Stops accepting connections. On our own port, resolves once the server and all its sockets have closed. */
   close(): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
@@ -221,27 +224,26 @@ export class Listening {
     }
     if (!this.#owned) return
     server.off('connection', this.#onConnection)
-    // A port that is still being bound is given back too.
+    // Wait for a pending `listen`, so that its port is released too.
     await this.#listened?.catch(() => {})
     if (!server.listening) return
     await new Promise<void>((resolve) => server.close(() => resolve()))
   }
 
-  /** A socket that has just connected to the own server: counted, and given a deadline. */
+  /** Counts a new socket on our own port against the limits, and starts its handshake timeout. */
   readonly #onConnection = (socket: Socket): void => {
     const counted = this.#count(socket)
     if (counted === undefined) return void socket.destroy()
     const name = nameOf(socket)
     this.#named.set(name, counted)
     socket.once('close', () => {
-      // A client may reconnect with the same name before the end of its previous socket is
-      // reported.
+      // A client may reconnect from the same address and port before its previous socket emits 'close'.
       if (this.#named.get(name) === counted) this.#named.delete(name)
     })
   }
 
   readonly #onTlsError = (error: Error, socket: TLSSocket): void => {
-    // The socket has the fault of a certificate; the error only reports the end of the connection.
+    // A certificate error is found in `authorizationError`; `error` then only says that the connection ended.
     const reason = String(socket.authorizationError ?? error.message)
     this.#context.onRejected(`TLS: ${printable(reason)}`, socket.remoteAddress ?? '')
   }
@@ -261,7 +263,7 @@ export class Listening {
     })
     const counted: Counted = { socket, deadline, slot: isFull ? undefined : slot }
     if (isFull) this.#candidates.add(counted)
-    // Otherwise silent sockets could keep every other user from authenticating.
+    // Evict the oldest candidate. Otherwise silent sockets could keep every other user from authenticating.
     const [oldest] = this.#candidates
     if (oldest !== undefined && this.#candidates.size > CANDIDATES_MAX) {
       this.#candidates.delete(oldest)
@@ -322,19 +324,22 @@ export class Listening {
     })
   }
 
-  /** Goes on with an upgrade once it is known who asks for it. */
+  /** Authenticates the request, then continues the upgrade or responds with 401. */
   async #identify(
     request: IncomingMessage,
     stream: Socket,
     upgrade: (identity: string) => void,
   ): Promise<void> {
     const identity = await this.#gate.authenticate?.(request)
-    // A program in JavaScript may refuse with `null` or `false`.
+    // A JavaScript caller may refuse a client by returning `null` or `false`.
     if (!identity && identity !== '') return this.#reject(request, stream, 401, 'not authenticated')
     if (!stream.destroyed) upgrade(identity)
   }
 
-  /** On a server that others use too the path may be theirs: where none of them answers, this one does. */
+  /**
+   * Responds with 404 to an upgrade request for another path. On a shared server the path may belong to another listener, so
+   * that listener gets until the handshake timeout to respond.
+   */
   #onOtherPath(request: IncomingMessage, stream: Duplex): void {
     if (this.#server.listenerCount('upgrade') === 1)
       return this.#reject(request, stream, 404, 'path')
@@ -387,17 +392,17 @@ const STATUS: Readonly<Record<number, string>> = {
   503: 'Service Unavailable',
 }
 
-/** Pages, and clients of 0.6.0, put the mark in the query string. */
+/** Browsers and 0.6.0 clients mark a token probe in the query string instead of a header. */
 function isTokenProbe({ headers, url = '' }: IncomingMessage): boolean {
   return TOKEN_PROBE in headers || url.split(/[?&]/).includes(TOKEN_PROBE)
 }
 
-/** Why a request's origin is not allowed; requests of programs have no Origin. */
+/** Returns the reason if a browser's request is not allowed. Requests without an `Origin` header are always allowed. */
 function originFault(request: IncomingMessage, gate: GateOptions): string | undefined {
   const { origin, host } = request.headers
   if (origin === undefined) return undefined
   if (!gate.origins.includes(origin)) return 'origin not allowed'
-  // A page's name can be made to resolve to this machine: the name it used must be known.
+  // Check the `Host` header to prevent DNS rebinding, which makes a foreign name resolve to this machine.
   const name = hostName(host ?? '')
   const known = name === 'localhost' || isAddress(name) || gate.hosts.includes(name)
   return known || gate.hosts.includes('*') ? undefined : 'host not allowed'
@@ -408,7 +413,7 @@ function settle(counted: Counted): void {
   counted.deadline = undefined
 }
 
-/** A client may use one port for connections to several addresses of this machine. */
+/** Identifies a TCP connection. The local address is needed because one client port may connect to several of our addresses. */
 function nameOf(socket: Socket): string {
   return `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}`
 }
@@ -430,7 +435,7 @@ function ownServer(gate: GateOptions, tls: TlsOptions | undefined): Server | Sec
   server.on('request', (request, response) => {
     response.writeHead(statusOf(request, gate), { connection: 'close', 'content-length': 0 }).end()
   })
-  // Invalid requests only cause the end of their socket.
+  // Close the socket of an invalid HTTP request without a response.
   server.on('clientError', (_error, socket) => void socket.destroy())
   return server
 }
@@ -441,7 +446,7 @@ function statusOf({ url = '' }: IncomingMessage, { isReady }: GateOptions): numb
   try {
     return isReady() ? 200 : 503
   } catch {
-    // A stranger's request must not end the process.
+    // An error in `isReady` must not let an unauthenticated request crash the process.
     return 503
   }
 }

@@ -5,20 +5,22 @@ import { defaultLimits } from '@quorate/core'
 import { WebSocket } from 'ws'
 import { payloadBytesMax } from './paced-sender.ts'
 
-/** Bad checks in a row before the connection ends. */
+/** Number of consecutive failed checks that close the connection. */
 const BAD_CHECKS_MAX = 3
-/** So much has to come between two checks for an answer to be behind it, on a slow line. */
+/** If this many bytes arrive between two checks, a missing pong may just be queued behind them on a slow link. */
 const BUSY_BYTES_MIN = 65_536
-/** Receiving so much between two checks is reported to the sender; pings and pongs alone stay below it. */
+/** If this many bytes arrive between two checks, the sender gets an unsolicited pong. Pings and pongs alone stay below this. */
 const REPORTED_BYTES_MIN = 4_096
-/** An answer waits behind the largest message and what the sockets and proxies on its way buffer, often 4 MiB each. */
+/**
+ * Allowance for the socket and proxy buffers, often 4 MiB each, that a pong waits behind in addition to the largest message.
+ */
 const BUFFERED_BYTES_MAX = 16_777_216
 
 /** Watches one socket. */
 export class Liveness {
   readonly #ws: WebSocket
   readonly #socket: Socket
-  /** Most bytes that the other side sends before an answer. */
+  /** Maximum number of bytes that can arrive ahead of a pong. */
   readonly #aheadBytesMax: number
   #bytesRead = 0
   #silent = 0
@@ -26,7 +28,7 @@ export class Liveness {
   #stuck = 0
   /** Whether a ping was answered since the last check, such as one between parts of a message. */
   #answered = false
-  /** What has been received since the last answer, while something waited to be sent. */
+  /** Bytes received since the last pong, counted only while outgoing data is buffered. */
   #unanswered = 0
   #isReporting = false
 
@@ -34,21 +36,20 @@ export class Liveness {
   constructor(ws: WebSocket, socket: Socket, frameBytesMax: number) {
     this.#ws = ws
     this.#socket = socket
-    // Many small frames are buffered ahead of an answer too.
+    // Use at least the default frame limit, because many small frames can also be buffered ahead of a pong.
     const largest = Math.max(frameBytesMax, defaultLimits.frameBytesMax)
     this.#aheadBytesMax = payloadBytesMax(largest) + BUFFERED_BYTES_MAX
     ws.on('pong', () => (this.#answered = true))
   }
 
-  /** One check, at even intervals; returns why the connection must end, where it must. */
+  /** Runs one check, and returns a reason if the connection must be closed. Call this at a fixed interval. */
   check(): string | undefined {
     const { bytesRead, bytesWritten } = this.#socket
     const received = bytesRead - this.#bytesRead
     this.#silent = received === 0 ? this.#silent + 1 : 0
     this.#bytesRead = bytesRead
-    // Written bytes less buffered ones are those that the system has accepted. Node writes the
-    // whole buffer at once, and counts it after the last byte: on a slow line only the answers show
-    // progress.
+    // `taken` is the number of bytes that the operating system has accepted. Node writes its whole buffer at once and
+    // updates the count only after the last byte, so on a slow link only pongs show progress.
     const taken = bytesWritten - this.#socket.writableLength
     const waits = this.#socket.writableLength > 0
     this.#unanswered = waits && !this.#answered ? this.#unanswered + received : 0
@@ -61,12 +62,16 @@ export class Liveness {
     if (this.#silent >= BAD_CHECKS_MAX) return 'the other side does not respond'
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
     if (this.#silent > 0) this.ping()
-    // The sender's next ping may be far behind in a large message (RFC 6455, section 5.5.3).
+    // The sender's next ping may be queued far behind in a large message, so send an unsolicited pong (RFC 6455, section
+    // 5.5.3).
     if (received >= REPORTED_BYTES_MIN) this.#report()
     return undefined
   }
 
-  /** Replaces a check while this side does not read. It sees no pings then, so it shows unasked that it is alive. */
+  /**
+   * Replaces a check while reading is paused. This side then sees no pings, so it sends an unsolicited pong to show it is
+   * alive.
+   */
   skipCheck(): void {
     this.#silent = 0
     this.#stuck = 0
@@ -84,7 +89,7 @@ export class Liveness {
     if (this.#isWritable()) this.#ws.ping()
   }
 
-  /** Also into a full socket, where one report waits at most. */
+  /** Sends an unsolicited pong, even if the socket's buffer is full. At most one such pong is pending at a time. */
   #report(): void {
     if (this.#isReporting || this.#ws.readyState !== WebSocket.OPEN) return
     this.#isReporting = true

@@ -1,10 +1,10 @@
-// Pauses a client's socket at the start of a large message, until the host's request budget has a turn for it.
+// Pauses a client's socket at the start of a large message, until the host's request budget grants it a turn to continue.
 import type { Socket } from 'node:net'
 import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
 import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
 import type { WebSocket } from 'ws'
 
-/** The turns of one socket. */
+/** Acquires and releases the request budget's turns for one socket. */
 export class MessageTurns {
   readonly #ws: WebSocket
   readonly #socket: Socket
@@ -30,7 +30,10 @@ export class MessageTurns {
     if (this.#turn.state === 'waiting') ws.pause()
   }
 
-  /** The message is complete, or the connection closes and must read the client's close frame. */
+  /**
+   * Releases the turn and resumes reading. Called when the message is complete, and on close so that the close frame is
+   * read.
+   */
   end(): void {
     if (this.#turn === undefined) return
     if (this.#turn.state === 'waiting') this.#ws.resume()

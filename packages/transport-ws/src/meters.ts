@@ -1,4 +1,4 @@
-// What the transport measures: a few series, resolved once, touched once a message at most.
+// The transport's metrics. Each series is looked up once, and updated at most once per message.
 import type { Counter, Gauge, Metrics } from '@quorate/core'
 
 /** The series of one transport between hosts. */

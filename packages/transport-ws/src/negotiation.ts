@@ -1,5 +1,5 @@
-// Runs a handshake over a socket: within a deadline, within a few bytes, and with the reason on
-// both sides when it fails.
+// Runs a handshake over a socket, with a timeout and a limit on the bytes received. A refusal carries its reason to both
+// sides.
 import type { Socket } from 'node:net'
 import type { Clock } from '@quorate/core'
 import type { RawData, WebSocket } from 'ws'
@@ -16,16 +16,16 @@ export interface NegotiationOptions {
   readonly clock: Clock
   readonly timeoutMs: number
   readonly dials: boolean
-  /** Called once, in the turn of the last message, so that no later message is lost. */
+  /** Called once, synchronously with the last handshake message, so that no later message is lost. */
   onVerdict(verdict: Verdict): void
 }
 
-/** Most bytes of an unauthenticated peer, WebSocket framing included. */
+/** Maximum number of bytes accepted from an unauthenticated peer, including WebSocket framing. */
 const STRANGER_BYTES_MAX = 4 * HANDSHAKE_BYTES_MAX
 
 /**
- * Negotiates; the socket is closed where that fails. The limits on time and bytes hold until the
- * peer is authenticated or its socket is closed: a refused peer may still send during the close.
+ * Runs the handshake, and closes the socket if it fails. The time and byte limits apply until the peer is authenticated or
+ * the socket has closed, because a refused peer may keep sending while the socket closes.
  *
  * @returns a function that cancels it
  */
@@ -74,7 +74,8 @@ export function negotiate(
   }
   const onData = (chunk: Uint8Array): void => {
     strangerBytes += chunk.length
-    // The chunk that ends a handshake may hold frames too: `ws` has read it before this listener.
+    // The last chunk of a handshake may also contain frames. `ws` handles the chunk before this listener, so `proven` is
+    // set.
     if (proven || strangerBytes <= STRANGER_BYTES_MAX) return
     fail({ code: 'LIMIT_EXCEEDED', reason: 'too many bytes in a handshake' })
     ws.terminate()
@@ -86,7 +87,7 @@ export function negotiate(
   ws.on('message', onMessage)
   ws.on('close', onClose)
   ws.once('close', lift)
-  // Stays for good: an error without a listener would end the process.
+  // This listener is never removed, because an unhandled 'error' event would crash the process.
   ws.on('error', onError)
   socket.on('data', onData)
   if (options.dials) ws.send(handshake.start())

@@ -12,9 +12,9 @@ const TAG_LABEL = 'quorate notice\0'
 export interface Notice {
   readonly cluster: string
   readonly from: NodeId
-  /** Identifies the start of the sender. */
+  /** Identifies the sender's run, and changes when the sender restarts. */
   readonly run: unknown
-  /** Rises with each notice of a start, so that a late or replayed notice is ignored. */
+  /** Increases with each notice of a run, so that a late or replayed notice is ignored. */
   readonly sequence: number
   readonly text: string
 }
@@ -41,7 +41,7 @@ const SOURCE = `({ sender, urls, secrets, tls, header, label }) => (text) => {
   }
 }`
 
-/** @param addresses - of the peers; empty for a peer that only dials, and gets no notices */
+/** @param addresses - the peers' URLs. A peer that only dials has an empty URL and gets no notices. */
 export function beaconOf(
   sender: Pick<Notice, 'cluster' | 'from' | 'run'>,
   addresses: readonly string[],
@@ -57,7 +57,7 @@ export function beaconOf(
   return { source: SOURCE, data }
 }
 
-/** Throws if the header is malformed, or has no tag of one of the secrets. */
+/** Parses a notice header. Throws if it is malformed, or if secrets are configured and no tag matches any of them. */
 export function readNotice(header: string, keys: readonly SharedKey[]): Notice {
   const [body = '', ...tags] = header.split('.', 32)
   const isSigned = ({ bytes }: SharedKey): boolean => {

@@ -1,5 +1,4 @@
-// What a user sets on the transport between hosts, and the checks that turn a mistake into a
-// typed error before anything is opened.
+// The options of the peer transport. Invalid options are rejected with a typed error before any socket is opened.
 import type { PeerCertificate, TlsOptions } from 'node:tls'
 import { checkId, QuorateError, type NodeId } from '@quorate/core'
 import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
@@ -121,12 +120,12 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
   }
   const { baseMs, maxMs } = options.backoff ?? {}
   const { listen } = options
-  // Beside a port or a server, further keys are harmless, such as those of `server.address()`.
+  // Extra keys are harmless if `port` or `server` is given, as in the result of `server.address()`.
   if (listen instanceof Object && !('port' in listen || 'server' in listen)) {
     rejectUnknownOptions(listen, ['port', 'host', 'server', 'path'], 'listen of webSockets')
   }
   return {
-    // A program in JavaScript may pass a port as it comes from the environment, and `false` or `null` for none.
+    // A JavaScript caller may pass the port as a string from the environment, or `false` or `null` for no listener.
     listen:
       typeof listen === 'number' || typeof listen === 'string'
         ? { port: listen }
@@ -149,24 +148,24 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
   }
 }
 
-/** Each dial reads the certificates again, when the caller may have reused its object or cleared its key. */
+/** Copies the TLS options. Each dial reads them again, and by then the caller may have reused the object or zeroed the key. */
 export function copyTls(options: PeerTlsOptions): PeerTlsOptions {
   const copy = { ...options, identify: options.identify }
-  // By name, since they may be inherited: without `ca` or `crl`, more peers would be accepted.
+  // Copy each field by name, because a spread skips inherited fields. Losing `ca` or `crl` would let more peers in.
   for (const name of ['ca', 'cert', 'key', 'passphrase', 'crl', 'pfx'] as const) {
     Object.assign(copy, { [name]: copyPart(options[name]) })
   }
   return copy
 }
 
-/** Node takes a text, bytes, or a list of them, each perhaps in an object with its passphrase. */
+/** Copies one TLS option. Node accepts a string, bytes or an array of these, each optionally in an object with a passphrase. */
 function copyPart(part: unknown): unknown {
   if (Array.isArray(part)) return part.map(copyPart)
   if (ArrayBuffer.isView(part)) {
     return Buffer.from(new Uint8Array(part.buffer, part.byteOffset, part.byteLength))
   }
   if (typeof part !== 'object' || part === null || !('pem' in part || 'buf' in part)) return part
-  // By name, as Node reads them: they may be inherited.
+  // Read the fields by name, as Node does, because they may be inherited.
   const { pem, buf, passphrase } = part as Record<string, unknown>
   return { pem: copyPart(pem), buf: copyPart(buf), passphrase }
 }

@@ -1,8 +1,8 @@
-// Sends messages in parts, with pings between them that the other side answers as it reads. This
-// distinguishes a slow line from a dead one.
+// Sends messages in fragments with pings between them. The receiver answers the pings as it reads, which distinguishes a
+// slow link from a dead one.
 import { WebSocket } from 'ws'
 
-/** Largest piece of a message, and the most bytes between two pings: 9 s at 230 kbit/s. */
+/** The usual fragment size, and the number of bytes after which a ping is sent. This takes 9 s at 230 kbit/s. */
 const PIECE_BYTES = 262_144
 /** Hosts and clients of the first 0.0.0 build refuse a message of more than 64 pieces. */
 const PIECES_MAX = 60
@@ -12,15 +12,15 @@ const SHORT_BYTES = 4_096
 
 /** Frames are gathered into messages of about this many bytes. */
 export const MESSAGE_BYTES = 131_072
-/** Bytes of a message besides its one largest frame. */
+/** Allowance for the bytes that a message adds to a single frame of the maximum size. */
 const MESSAGE_OVERHEAD = 64
 
-/** Most pieces of a message that are put together here: a browser splits its own into 128 KiB or less. */
+/** Maximum number of fragments in a received message. Browsers split their messages into fragments of 128 KiB or less. */
 export const FRAGMENTS_MAX = 1_024
 
 /** The limit for `ws` on a message: a batch of small frames, or one large frame. */
 export function payloadBytesMax(frameBytesMax: number): number {
-  // `ws` keeps only the lowest 32 bits of it.
+  // `ws` truncates the limit to 32 bits.
   return Math.min(Math.max(frameBytesMax, MESSAGE_BYTES) + MESSAGE_OVERHEAD, 0x7fffffff)
 }
 
@@ -43,7 +43,8 @@ export class PacedSender {
       this.#count(piece)
     }
     const rest = at === 0 ? message : message.subarray(at)
-    // `ws` masks a copy of a Buffer behind its header, and so needs one write instead of two corked ones.
+    // Given a Buffer, `ws` masks the payload into the same buffer as the header, and so needs one write instead of two
+    // corked ones.
     const last =
       rest.length < SHORT_BYTES ? Buffer.from(rest.buffer, rest.byteOffset, rest.length) : rest
     this.#ws.send(last, LAST, onWritten)

@@ -4,14 +4,14 @@ import type { WebSocket } from 'ws'
 
 /** The overhead of a chunk in memory; a client determines the size of its chunks. */
 const CHUNK_COST = 512
-/** Bytes before the payload of a control frame of a client: two, and the mask. */
+/** Header size of a client's control frame: two bytes plus the four-byte mask. */
 const CONTROL_HEADER = 6
 
-/** Counts for one socket. */
+/** Tracks the size of the incomplete message on one socket. */
 export class PartialMessage {
   /** Bytes since the last complete message, framing included. */
   #bytes = 0
-  /** The number of their chunks. */
+  /** Number of chunks that `#bytes` arrived in. */
   #chunks = 0
   #messages = 0
   #whole = 0
@@ -29,9 +29,11 @@ export class PartialMessage {
     socket.on('data', (chunk: Buffer) => {
       const before = this.#messages > 0 ? 0 : this.#chunks
       const rest = Math.max(0, this.#bytes + chunk.length - this.#whole)
-      // Behind a whole message there is only what its chunk held more, however many fragments it had.
+      // If this chunk completed a message, at most the rest of the chunk is still held, however many fragments the message
+      // had.
       this.#bytes = this.#messages > 0 ? Math.min(rest, chunk.length) : rest
-      // Pings are not kept. A message of several fragments leaves their headers in `#bytes` for good.
+      // Do not count a chunk that holds only control frames, since `ws` does not keep it. `#bytes` cannot show this, because
+      // the extra headers of a fragmented message remain counted there.
       const added = this.#messages === 0 && chunk.length === this.#whole ? 0 : 1
       this.#chunks = this.#bytes > 0 ? before + added : 0
       this.#messages = 0
@@ -40,7 +42,7 @@ export class PartialMessage {
     })
   }
 
-  /** Its size in memory. */
+  /** Estimated memory used by the incomplete message. */
   get heldBytes(): number {
     return this.#bytes + CHUNK_COST * this.#chunks
   }

@@ -1,4 +1,4 @@
-// Words why a host has no connection to a peer, for health reports, timeouts and the log.
+// Describes why a host has no connection to a peer, for health reports, timeout errors and the log.
 import type { NodeId } from '@quorate/core'
 import { printable } from './wire.ts'
 
@@ -25,8 +25,8 @@ function explained(reason: string): string {
 }
 
 /**
- * Points out a listener that other machines cannot reach. A proxy may make it reachable, so this is only said of a
- * missing connection.
+ * Returns a hint if the host listens only on loopback, where other machines cannot reach it. A proxy may still make the host
+ * reachable, so the hint is only used when a connection is missing.
  *
  * @param bound - the address that the host listens on
  * @param own - the host's own entry in `peers`; without one, the peer's address shows whether it is on another machine

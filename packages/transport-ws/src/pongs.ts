@@ -1,13 +1,13 @@
-// Answers pings. `ws` would do that itself, but it ends a connection on which 60 answers wait. They
-// do so on a sound one, behind a large message or a slow direction, while 15 MiB arrive.
+// Answers pings in place of `ws`, which closes a connection once 60 pongs are pending. That can happen on a healthy
+// connection, if 15 MiB arrive while the pongs wait behind a large message or on a slow link.
 import { WebSocket } from 'ws'
 
-/** Most answers that wait for a socket. */
+/** Maximum number of pongs waiting to be written to a socket. */
 const PONGS_MAX = 60
 
 /**
- * Answers the pings of a socket that was made without `autoPong`. Of those that come while too many
- * answers wait, only the last is answered (RFC 6455, section 5.5.3).
+ * Answers the pings of a socket that was created without `autoPong`. While too many pongs are pending, only the most recent
+ * ping is answered (RFC 6455, section 5.5.3).
  */
 export function answerPings(ws: WebSocket): void {
   let waiting = 0

@@ -1,10 +1,10 @@
-// Proof of a shared secret that never sends it: HMAC-SHA-256 over both hellos, in a role's own
-// words, so that neither side's proof can be sent back to it or to a third host.
+// Proves knowledge of a shared secret without sending it. The proof is an HMAC-SHA-256 over both hellos with a different
+// label for each role, so it cannot be reflected to its sender or replayed to a third host.
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 import { QuorateError } from '@quorate/core'
 import { KEY_NAME_BYTES, KEYS_MAX, PROOF_BYTES } from './wire.ts'
 
-/** Bytes of the tag behind each message between hosts that share a secret. */
+/** Size of the authentication tag appended to each message between hosts that share a secret. */
 export const TAG_BYTES = 16
 const SECRET_BYTES_MIN = 16
 
@@ -15,7 +15,7 @@ export interface SharedKey {
   readonly bytes: Uint8Array
 }
 
-/** The secrets of a host, the one to use first in front. */
+/** Validates and copies a host's secrets. The preferred secret comes first. */
 export function sharedKeys(
   secret: string | Uint8Array | readonly (string | Uint8Array)[] | undefined,
 ): readonly SharedKey[] {
@@ -27,11 +27,11 @@ export function sharedKeys(
     throw new QuorateError('INVALID_OPTIONS', `give one to ${KEYS_MAX} secrets`)
   }
   return secrets.map((each) => {
-    // A number would become that many zeros.
+    // `new Uint8Array(n)` would turn a number into a secret of n zero bytes.
     if (typeof each === 'number') {
       throw new QuorateError('INVALID_OPTIONS', 'a secret is a string or bytes, not a number')
     }
-    // The `slice` of a Buffer is a view, and a caller may clear its secret after use.
+    // Copy the bytes, because the caller may zero its secret later. `slice` on a Buffer would only return a view.
     const bytes = typeof each === 'string' ? new TextEncoder().encode(each) : new Uint8Array(each)
     if (bytes.length < SECRET_BYTES_MIN) {
       throw new QuorateError(
@@ -53,12 +53,12 @@ export function proofOf(
   return hmac(key.bytes, `quorate ${role} proof`, [digest(dialerHello), digest(acceptorHello)])
 }
 
-/** Whether two proofs are equal, in time that does not depend on where they differ. */
+/** Compares two proofs in constant time. */
 export function sameProof(given: Uint8Array, expected: Uint8Array): boolean {
   return given.length === PROOF_BYTES && timingSafeEqual(given, expected)
 }
 
-/** Seals the messages of one direction of one connection: each in its place, none twice. */
+/** Authenticates one direction of one connection. Tags cover a sequence number, so reordered or replayed messages fail. */
 export class Seal {
   readonly #key: Uint8Array
   readonly #count = new Uint8Array(8)
@@ -83,7 +83,7 @@ export class Seal {
     message.set(this.#next(body), body.length)
   }
 
-  /** Whether a message is the next one of this direction; afterwards another is expected. */
+  /** Verifies that a message has the tag expected next, and advances the sequence number. */
   check(message: Uint8Array): boolean {
     if (message.length <= TAG_BYTES) return false
     const end = message.length - TAG_BYTES

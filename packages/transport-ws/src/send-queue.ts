@@ -1,9 +1,9 @@
-// What waits to be sent over one connection: two lanes, one bound. A frame that does not fit is
-// refused when it is offered; one that was accepted is lost only with the connection.
+// The send queue of one connection: two lanes that share one size limit. A frame that does not fit is refused immediately.
+// An accepted frame is lost only if the connection is lost.
 import type { Lane } from '@quorate/core'
 import { BATCH_FRAMES_MAX, framedBytes, writeFrame } from './batch.ts'
 
-/** What a waiting frame costs besides its bytes. */
+/** Memory overhead charged for each queued frame, in bytes. */
 const FRAME_COST = 64
 
 /** First in, first out, with O(1) `shift` however long it gets. */
@@ -53,9 +53,9 @@ export class SendQueue {
   readonly #allocate: (bytes: number) => Uint8Array<ArrayBuffer>
 
   /**
-   * @param allocate - makes the memory of a message, which is written over in full. Default: filled
+   * @param allocate - allocates a message, which is then overwritten completely. The default fills it
    * with zeros, which costs a pass over it
-   * @param lowBytes - while it holds no more than this, it takes a frame of any size
+   * @param lowBytes - while the queue holds at most this many bytes, it accepts a frame of any size
    */
   constructor(bytesMax: number, allocate: typeof zeros = zeros, lowBytes = 0) {
     this.#lowBytes = lowBytes
@@ -63,12 +63,12 @@ export class SendQueue {
     this.#allocate = allocate
   }
 
-  /** Payload bytes that wait. */
+  /** Total payload of the queued frames, in bytes. */
   get bytes(): number {
     return this.#fast.bytes + this.#bulk.bytes
   }
 
-  /** Their size in memory. */
+  /** Estimated memory used by the queued frames. */
   get heldBytes(): number {
     return this.bytes + FRAME_COST * (this.#fast.length + this.#bulk.length)
   }
@@ -96,8 +96,8 @@ export class SendQueue {
   }
 
   /**
-   * The next message of a lane: fast frames up to `bytesTarget`, or one bulk frame, between `before`
-   * and `after` bytes left for the caller. The lane must not be empty.
+   * Removes frames from a lane and encodes them as one message: fast frames up to `bytesTarget`, or one bulk frame. Reserves
+   * `before` bytes at the start and `after` bytes at the end for the caller. The lane must not be empty.
    */
   take(lane: Lane, bytesTarget: number, before: number, after: number): Uint8Array<ArrayBuffer> {
     const fifo = lane === 'fast' ? this.#fast : this.#bulk

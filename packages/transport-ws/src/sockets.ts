@@ -3,10 +3,10 @@
 import { WebSocket } from 'ws'
 import type { Clock } from '@quorate/core'
 
-/** Time that an orderly close has before the socket is destroyed. */
+/** Time allowed for the close handshake before the socket is destroyed. */
 const GOODBYE_MS = 1_000
 
-/** A set of sockets that empties itself. */
+/** A set of sockets. Each socket is removed when it closes. */
 export class Sockets {
   readonly #open = new Set<WebSocket>()
   #idle: (() => void) | undefined
@@ -23,9 +23,7 @@ export class Sockets {
     })
   }
 
-  /**
-   * Waits for all to close, and destroys those that take too long, or all once `signal` is aborted.
-   */
+  /** Closes all sockets and waits for them. Destroys the remaining sockets after a timeout, or when `signal` is aborted. */
   async drain(clock: Clock, code: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#open.size === 0) return
     const destroy = (): void => {

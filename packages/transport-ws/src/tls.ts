@@ -5,9 +5,7 @@ import type { DetailedPeerCertificate, PeerCertificate, TlsOptions, TLSSocket } 
 import { QuorateError, type ClusterId, type NodeId } from '@quorate/core'
 import type { PeerTlsOptions } from './options.ts'
 
-/**
- * The options of the accepting side: TLS 1.3, a certificate of a known authority, no resumption.
- */
+/** TLS options for accepting peers: TLS 1.3, a client certificate from a trusted CA, and no session resumption. */
 export function acceptorTls(options: PeerTlsOptions): TlsOptions {
   const { identify: _identify, ...certificates } = options
   return {
@@ -30,7 +28,7 @@ export function speaksFor(
   try {
     if (identify !== undefined) return identify(certificate) === host
   } catch {
-    // The other side chooses the certificate, and must not be able to end this process.
+    // The remote side chooses the certificate, so an error in `identify` must not crash this process.
     return false
   }
   const names = alternativeNames(certificate)
@@ -51,8 +49,7 @@ export function checkCertificate(
   identify: PeerTlsOptions['identify'],
 ): void {
   const secure = socket as Partial<TLSSocket>
-  // A joined server may accept connections without a certificate: here only verified ones are
-  // valid.
+  // A server supplied by the caller may accept connections without a verified certificate, so check for one here.
   if (secure.authorized !== true || secure.getPeerCertificate === undefined) {
     throw new QuorateError('UNAUTHORIZED', 'the peer presented no certificate from a trusted CA')
   }
@@ -60,7 +57,7 @@ export function checkCertificate(
   if (!speaksFor(certificate, cluster, host, identify)) throw notTheirs(certificate, host)
 }
 
-/** The options of the dialing side: the certificate of the dialed host, at any address. */
+/** TLS options for dialing a peer. The certificate must belong to `host`, regardless of the dialed address. */
 export function dialerTls(
   options: PeerTlsOptions,
   cluster: ClusterId,
@@ -86,6 +83,6 @@ function notTheirs(
 
 function alternativeNames(certificate: PeerCertificate): readonly string[] {
   const text = certificate.subjectaltname ?? ''
-  // Node quotes values that could be taken for several: none of those is a host's name.
+  // Node quotes a name that could be misread as several names. No host name needs quoting, so ignore the whole list.
   return text.includes('"') ? [] : text.split(', ')
 }

@@ -4,13 +4,13 @@ import { connect, createSecureContext, TLSSocket, type SecureContextOptions } fr
 
 /** What the dialing side has seen. */
 export interface Trial {
-  /** The end of the certificate's validity, as OpenSSL prints it. */
+  /** The certificate's expiry date, as OpenSSL prints it. */
   readonly validTo: string
-  /** Whether the host's own authorities accept the certificate. */
+  /** Whether the host's own CAs accept the certificate. */
   readonly isTrusted: boolean
 }
 
-/** Dials a host with these certificates; `undefined` if it cannot prove that one of them is its own. */
+/** Runs a TLS handshake with `options` on both sides. Returns `undefined` if the handshake fails. */
 export function trialHandshake(options: SecureContextOptions): Trial | undefined {
   const secureContext = createSecureContext({ ...options, minVersion: 'TLSv1.3' })
   const written: [to: Duplex, bytes: Buffer][] = []
@@ -36,7 +36,7 @@ export function trialHandshake(options: SecureContextOptions): Trial | undefined
     trial = { validTo: dialer.getPeerCertificate().valid_to, isTrusted: dialer.authorized }
   })
   for (const socket of [acceptor, dialer]) socket.on('error', () => {})
-  // Answers are appended during the loop. `push` would deliver only in a later tick.
+  // Responses are appended to `written` during the loop. Emit 'data' directly, since `push` would deliver in a later tick.
   for (const [to, bytes] of written) to.emit('data', bytes)
   for (const socket of [acceptor, dialer]) socket.destroy()
   return trial

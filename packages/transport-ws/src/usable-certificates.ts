@@ -1,4 +1,4 @@
-// Whether certificates can be used at all, found out before a port or a dial depends on them.
+// Validates certificates and keys before a listener or a dial depends on them.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { QuorateError, systemClock } from '@quorate/core'
@@ -7,10 +7,9 @@ import { trialHandshake, type Trial } from './trial-handshake.ts'
 const WRONG_KEY = 'cert and key do not belong together; give the key that cert was issued for'
 
 /**
- * Reads certificates and keys, so that a file that was read while it was being written is found before
- * anything depends on it.
+ * Parses the certificates and keys, to detect a partially written file before it is used.
  *
- * @throws QuorateError `INVALID_OPTIONS` where they cannot be used
+ * @throws QuorateError `INVALID_OPTIONS` if they cannot be used
  */
 export function checkUsable(options: SecureContextOptions): void {
   try {
@@ -26,11 +25,11 @@ export function checkUsable(options: SecureContextOptions): void {
 }
 
 /**
- * Node takes an empty part for one that is not given, and skips an authority that is cut off. Open connections
- * survive a reload, so that would show only when one of them is lost.
+ * Rejects an empty or truncated `ca`, `cert` or `key`. Node treats an empty value as absent, and skips a truncated CA
+ * certificate. Open connections survive a reload, so the mistake would otherwise show only on a reconnect.
  *
- * @throws QuorateError `INVALID_OPTIONS` where a part is incomplete that was complete in `first`, or
- * no certificate has its key
+ * @throws QuorateError `INVALID_OPTIONS` if a value that was complete in `first` is incomplete, or no key matches a
+ * certificate
  */
 export function checkComplete(first: SecureContextOptions, next: SecureContextOptions): void {
   for (const name of ['ca', 'cert', 'key'] as const) {
@@ -41,11 +40,11 @@ export function checkComplete(first: SecureContextOptions, next: SecureContextOp
 }
 
 /**
- * Compares a trial handshake with `next` to one with `current`. A fault that both have is none of the reload.
+ * Compares trial handshakes with `current` and `next`. A problem that `current` already has does not fail the reload.
  *
- * @param hasOwnPort - without one, a proxy that asks for no certificate may be all that the host meets
- * @returns a fault that matters only if peers verify the certificate, where that is not known
- * @throws QuorateError `INVALID_OPTIONS` where no new connection would open
+ * @param hasOwnPort - if false, the host may only ever connect to a proxy that requests no certificate
+ * @returns a warning, if the problem matters only when peers verify the certificate and that is not known
+ * @throws QuorateError `INVALID_OPTIONS` if no new connection could be opened
  */
 export function checkReplacement(
   current: SecureContextOptions,
@@ -62,7 +61,7 @@ export function checkReplacement(
       'no TLS handshake succeeds with them; give cert and key, or pfx, with a key of a type that TLS 1.3 supports here, such as ECDSA P-256 or RSA',
     )
   }
-  // After a start with the authorities in `pfx`, `checkComplete` has no `ca` to compare with.
+  // If the host started with its CAs in `pfx`, `checkComplete` has no `ca` to compare with, so check `ca` here.
   const lacksAuthorities = hasIncompleteCa(next) && !hasIncompleteCa(current)
   if (lacksAuthorities && before.isTrusted && !after.isTrusted) {
     throw unusable('ca is empty or cut off; give the whole file')
@@ -77,7 +76,7 @@ function hasIncompleteCa({ ca }: SecureContextOptions): boolean {
   return ca !== undefined && !isComplete(ca)
 }
 
-/** Before the start, nothing has checked that the current certificates can be read. */
+/** Tolerates unreadable certificates, because a reload before `start` finds the current ones unchecked. */
 function trialOfCurrent(current: SecureContextOptions): Trial | undefined {
   try {
     return trialHandshake(current)
@@ -86,7 +85,7 @@ function trialOfCurrent(current: SecureContextOptions): Trial | undefined {
   }
 }
 
-/** By the time of the system, as TLS judges it, whatever clock the host was given. */
+/** Uses the system clock, as TLS does, rather than the host's configured clock. */
 function hasExpired({ validTo }: Trial): boolean {
   return systemClock().wallNow() > Date.parse(validTo)
 }
@@ -95,7 +94,7 @@ function unusable(reason: string): QuorateError {
   return new QuorateError('INVALID_OPTIONS', `the certificates cannot be used: ${reason}`)
 }
 
-/** @throws QuorateError `INVALID_OPTIONS` where no certificate has its key */
+/** @throws QuorateError `INVALID_OPTIONS` if no key matches a certificate */
 export function checkKey(options: SecureContextOptions): void {
   if (lacksItsKey(options)) {
     throw unusable(WRONG_KEY)
@@ -103,10 +102,10 @@ export function checkKey(options: SecureContextOptions): void {
 }
 
 /**
- * {@link checkKey} at the start of a host. Without a port of its own it may never use the key: a joined
- * server has another, and a proxy may ask for none.
+ * {@link checkKey} for the start of a host. A host without its own port may never use the key, because a joined server has
+ * its own key and a proxy may not request a certificate.
  *
- * @returns the fault of such a host
+ * @returns the problem as a warning, if the host has no port of its own
  */
 export function checkFirstKey(
   options: SecureContextOptions,
@@ -117,7 +116,10 @@ export function checkFirstKey(
   return WRONG_KEY
 }
 
-/** Node compares a key only with a certificate of its type: it takes an RSA key beside an ECDSA certificate. */
+/**
+ * Whether no key matches a certificate. Node only compares keys of the same type, so it accepts an RSA key with an ECDSA
+ * certificate.
+ */
 function lacksItsKey({ cert, key, passphrase, pfx }: SecureContextOptions): boolean {
   if (!cert || !key || pfx) return false
   try {
@@ -131,12 +133,12 @@ function lacksItsKey({ cert, key, passphrase, pfx }: SecureContextOptions): bool
       return certificates.some((certificate) => certificate.checkPrivateKey(privateKey))
     })
   } catch {
-    // What cannot be read is left to `checkUsable`.
+    // `checkUsable` reports unreadable certificates and keys.
     return false
   }
 }
 
-/** Whether there is a file, and each one is whole. */
+/** Whether the option holds at least one PEM file, and none is empty or truncated. */
 function isComplete(part: SecureContextOptions['key']): boolean {
   const texts = [part ?? []]
     .flat()
@@ -145,7 +147,7 @@ function isComplete(part: SecureContextOptions['key']): boolean {
   return texts.length > 0 && texts.every(isWhole)
 }
 
-/** Whether there is a block of PEM, and each one has its end. */
+/** Whether the text has at least one PEM block, and an END line for each BEGIN line. */
 function isWhole(text: string): boolean {
   const begun = text.match(/-----BEGIN /g)?.length
   return begun !== undefined && begun === text.match(/-----END [^-]+-----/g)?.length

@@ -1,17 +1,17 @@
-// The messages of the peer protocol, one WebSocket message each. Every length is checked before
-// memory is allocated, and bytes that this file cannot have written are MALFORMED.
+// The messages of the peer protocol, one per WebSocket message. Decoding checks every length before it allocates memory, and
+// rejects with MALFORMED any input that the encoders cannot produce.
 import { ByteReader, ByteWriter, isId, QuorateError, type ErrorCode } from '@quorate/core'
 
-/** Version of this protocol; hosts with another are refused. */
+/** Version of this protocol. Hosts with a different version are refused. */
 const PROTOCOL_VERSION = 1
 /** Bytes of a nonce, an instance, a key's name and a proof. */
 export const NONCE_BYTES = 32
 export const INSTANCE_BYTES = 8
 export const KEY_NAME_BYTES = 8
 export const PROOF_BYTES = 32
-/** Most secrets that one side may hold at a time. */
+/** Maximum number of secrets that a host may hold at a time. */
 export const KEYS_MAX = 4
-/** No message of a handshake is larger. */
+/** Maximum size of a handshake message. */
 export const HANDSHAKE_BYTES_MAX = 1_024
 const REASON_BYTES_MAX = 256
 const MAGIC = 0x45545251 // "QRTE", little-endian
@@ -30,7 +30,7 @@ export const kind = {
   bulkArrived: 18,
 } as const
 
-/** Added to the kind of a message that ends in a tag. */
+/** Added to the kind byte of a message that ends with an authentication tag. */
 export const SEALED = 64
 
 /** The introduction of one side. The acceptor's hello answers the dialer's. */
@@ -44,13 +44,13 @@ export interface Hello {
   /** Random for each start of the transport: identifies restarts of a host. */
   readonly instance: Uint8Array
   readonly nonce: Uint8Array
-  /** The host's storage; empty where it named none. */
+  /** ID of the sender's storage; empty if it gave none. */
   readonly store: string
-  /** The start of the host on that storage; 0 where it named none. */
+  /** Increases with each start of the sender on that storage; 0 if it gave none. */
   readonly epoch: number
-  /** Whether it declares that its earlier storage is lost. */
+  /** Whether the sender declares that it has lost its previous storage. */
   readonly rejoin: boolean
-  /** Names of the secrets that it holds; the acceptor's hello names the one that it chose. */
+  /** Names of the sender's secrets. The acceptor's hello names only the secret that it chose. */
   readonly keys: readonly Uint8Array[]
   /** The acceptor's proof that it holds the secret it chose; empty otherwise. */
   readonly proof: Uint8Array
@@ -193,7 +193,7 @@ function proofOf(reader: ByteReader): Uint8Array {
   return proof
 }
 
-/** Text of an unknown peer, safe for a log: short, without control characters. */
+/** Makes untrusted text safe to log, by truncating it and escaping everything but printable ASCII. */
 export function printable(text: string): string {
   // Escapes characters that could forge a line, move a cursor or change the direction of text.
   return shortened(text).replace(

@@ -1,4 +1,4 @@
-// Callbacks of a program that throw, answer in another way than their type says, or close their owner.
+// User callbacks that throw, return a value outside their declared type, or close their transport or listener.
 import type { PeerCertificate } from 'node:tls'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
@@ -13,7 +13,7 @@ test.each(['acceptor', 'dialer'])(
   'a certificate is refused if identify of the %s throws',
   async (role) => {
     const ca = await authority('the authority')
-    // It expects a name that other certificates of the authority lack.
+    // Throws for a certificate without a `hosts.test` name, which includes every certificate issued here.
     const identify = ({ subjectaltname }: PeerCertificate): string | undefined =>
       /DNS:(\w+)\.hosts\.test/.exec(subjectaltname ?? '')![1]
     const tlsOf = async (id: string) => ({
@@ -32,7 +32,7 @@ test.each(['acceptor', 'dialer'])(
 test.each<[string, () => unknown, string]>([
   ['returns null', () => null, 'UNAUTHORIZED'],
   ['returns false', () => false, 'UNAUTHORIZED'],
-  ['rejects with a text', () => Promise.reject('expired'), 'UNAVAILABLE'],
+  ['rejects with a string', () => Promise.reject('expired'), 'UNAVAILABLE'],
   ['rejects with nothing', () => Promise.reject(), 'UNAVAILABLE'],
 ])('a client is refused at once if authenticate %s', async (_name, authenticate, code) => {
   const listener = webSocketListener({ authenticate: authenticate as () => undefined })

@@ -1,4 +1,5 @@
-// Which certificate a host dials with, and which host that one names. Each check ends on either verdict.
+// Which certificate a host dials with, and which host a certificate identifies. The tests wait for either success or
+// refusal, so a failure does not hang.
 import type { PeerCertificate } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
 import { speaksFor } from '../src/tls.ts'

@@ -1,5 +1,4 @@
-// Certificates for the tests, made on the spot: authorities, hosts, and everything that can be
-// wrong with a certificate.
+// Generates CAs and certificates for the tests, including invalid certificates.
 import { webcrypto } from 'node:crypto'
 import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'
@@ -14,22 +13,22 @@ export interface Credentials {
   readonly key: string
 }
 
-/** What a certificate says. */
+/** The names, key usage and validity period of a certificate. */
 export interface Claims {
   readonly uri?: string
   readonly dns?: string
   readonly usage?: 'both' | 'client' | 'server'
   readonly fromDays?: number
   readonly toDays?: number
-  /** The public key as SPKI, in place of that of the returned key. */
+  /** A public key in SPKI format, to certify instead of the generated key. */
   readonly publicKey?: Uint8Array<ArrayBuffer>
 }
 
-/** An authority that issues and revokes. */
+/** A CA that issues and revokes certificates. */
 export interface Authority {
   readonly cert: string
   issue(claims: Claims): Promise<Credentials>
-  /** A list that revokes these certificates. */
+  /** Returns a CRL that revokes these certificates. */
   revoke(...revoked: readonly Credentials[]): Promise<string>
 }
 
@@ -110,7 +109,7 @@ export async function authority(name: string): Promise<Authority> {
         signingAlgorithm: algorithm,
         signingKey: own.privateKey,
       })
-      // The label that OpenSSL reads.
+      // OpenSSL expects the PEM label "X509 CRL".
       return list.toString('pem').replaceAll(' CRL-', ' X509 CRL-')
     },
   }

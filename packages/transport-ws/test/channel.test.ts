@@ -1,5 +1,5 @@
-// A peer that has proven who it is and then misbehaves: with malformed messages, with silence,
-// with floods. Its connection ends, or its frames are bounded, and other peers go on.
+// An authenticated peer that sends malformed messages, goes silent or floods the host. The host closes the connection or
+// limits its frames, and other peers are unaffected.
 import { resolveLimits } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, describe, expect, test, vi } from 'vitest'
@@ -20,7 +20,7 @@ import { bytes, closeHosts, cluster, context, host, text, type TestHost } from '
 
 afterEach(closeHosts)
 
-/** A peer of `a` without a secret that speaks by hand, and can stop reading. */
+/** Connects to `a` as a peer without a secret. Uses a raw socket, so that a test can write any bytes or stop reading. */
 async function peer(a: TestHost, id: string): Promise<RawSocket> {
   const identity = { context: context(id), instance: drawInstance(), keys: () => [] }
   const handshake = new Handshake(identity, 'a', { checkPeer() {}, admit() {} })
@@ -54,22 +54,22 @@ function payloadLength(data: Buffer): { start: number; end: number } | undefined
   return data.length < 4 ? undefined : { start: 4, end: 4 + data.readUInt16BE(2) }
 }
 
-describe('a message that no host writes ends the connection:', () => {
+describe('a malformed message closes the connection:', () => {
   const cases: [string, Buffer][] = [
-    ['an empty one', frame('')],
-    ['a text one', frame('\u0010\u0001a', { opcode: 1 })],
+    ['an empty message', frame('')],
+    ['a text message', frame('\u0010\u0001a', { opcode: 1 })],
     ['an unknown kind', frame(Uint8Array.of(99, 1, 65))],
     ['a batch without a frame', frame(Uint8Array.of(kind.fast))],
-    ['a frame that is cut off', frame(Uint8Array.of(kind.fast, 5, 65))],
+    ['a truncated frame', frame(Uint8Array.of(kind.fast, 5, 65))],
     ['a good frame and a bad one', frame(Uint8Array.of(kind.fast, 1, 65, 9, 66))],
     ['two frames in a bulk message', frame(Uint8Array.of(kind.bulk, 1, 65, 1, 66))],
     [
       'bulk frames that wait for no confirmation',
       Buffer.concat(Array.from({ length: 100 }, () => frame(Uint8Array.of(kind.bulk, 1, 65)))),
     ],
-    ['a confirmation of nothing', frame(Uint8Array.of(kind.bulkArrived))],
+    ['a confirmation without a bulk frame in flight', frame(Uint8Array.of(kind.bulkArrived))],
     ['a sealed message without a secret', frame(Uint8Array.of(kind.fast | SEALED, 1, 65))],
-    ['another hello', frame(Uint8Array.of(kind.hello, 0))],
+    ['a second hello', frame(Uint8Array.of(kind.hello, 0))],
     ['a frame over the limit', frame(Uint8Array.of(kind.fast, 0xff, 0xff, 0xff, 0x7f))],
     ['a message over the limit', frame('', { length: 20_000_000 })],
   ]
@@ -78,7 +78,7 @@ describe('a message that no host writes ends the connection:', () => {
     const b = await peer(a, 'b')
     b.socket.write(message)
     await a.inbox.until('b unreachable')
-    // Nothing of a message is told where part of it is malformed.
+    // A partly malformed message delivers none of its frames.
     const told = a.inbox.lines.filter((line) => line !== 'b:A')
     expect(told).toEqual(['b reachable', 'b unreachable'])
     expect(a.inbox.lines.length - told.length).toBeLessThanOrEqual(8)
@@ -86,7 +86,7 @@ describe('a message that no host writes ends the connection:', () => {
   })
 })
 
-test('a peer that falls silent is given up after three checks, and not before', async () => {
+test('a silent peer is disconnected after three checks, and not before', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '' } }, { clock })
   const b = await peer(a, 'b')
@@ -108,7 +108,7 @@ const limits = resolveLimits({
   sendQueueBytesMax: 2_000_000,
 })
 
-test('a peer that does not read costs its own queue, is given up, and slows no other', async () => {
+test('a peer that does not read fills only its own queue and is disconnected, without delaying other peers', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '', c: '' } }, { clock, limits })
   const b = await peer(a, 'b')
@@ -128,7 +128,7 @@ test('a peer that does not read costs its own queue, is given up, and slows no o
   expect(queuedBytes).toBeLessThan(64_000_000)
   for (let check = 0; check < 4; check++) {
     clock.advance(3_000)
-    // c reads and answers pings; its answer has come when its next frame has.
+    // c answers pings. Wait for its next frame, by which time its pong has arrived.
     c.transport.send('a', bytes(`alive ${check}`))
     await a.inbox.until(`c:alive ${check}`)
   }
@@ -158,11 +158,11 @@ test('a peer that floods is read no faster than its frames are handled, and othe
     await c!.inbox.until(`a:pong ${round}`)
   }
   flooding = false
-  // More was offered than could go: the flood met its own bound, in its own process.
+  // The flooding host offered more than it could send, so its own send queue dropped frames.
   expect(refused).toBeGreaterThan(0)
 })
 
-test('the next bulk frame leaves when the one before has been confirmed, and fast ones do not wait', async () => {
+test('a bulk frame waits until the previous one is confirmed, but fast frames do not wait', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await peer(a, 'b')
   let received = ''
@@ -185,7 +185,7 @@ test('the next bulk frame leaves when the one before has been confirmed, and fas
   b.socket.destroy()
 })
 
-test('a dead peer is not waited for: frames to others go out in the same turn', async () => {
+test('an unreachable peer does not block frames to other peers', async () => {
   const a = await host('a', { peers: { b: '', c: '', dead: 'ws://127.0.0.1:1' } })
   const b = await host('b', { peers: { a: a.url } })
   await b.inbox.until('a reachable')
@@ -210,7 +210,7 @@ test('one connection carries both directions', async () => {
   expect(news).toEqual(['b reachable', 'a reachable'])
 })
 
-test('a handler that closes the transport hears nothing more of the same message', async () => {
+test('a handler that closes the transport receives no further frames of the same message', async () => {
   const a = webSockets({ listen: 0, peers: { b: '' } })
   const heard: string[] = []
   let closing: Promise<void> | undefined
@@ -229,14 +229,14 @@ test('a handler that closes the transport hears nothing more of the same message
   expect(heard).toEqual(['0'])
 })
 
-test('a peer that dials again is refused while its connection stands, which is checked at once', async () => {
+test('a second connection from a connected peer is refused, and the existing connection is checked immediately', async () => {
   const clock = new ManualClock(setImmediate)
   const b = await host('b', { peers: { a: '' } })
   const hellos = vi.spyOn(Handshake.prototype, 'receive')
   const a = await host('a', { peers: { b: b.url } }, { clock })
   clock.advance(0)
   await a.inbox.until('b reachable')
-  // The second message of the handshake is the hello of b: it names the run of b.
+  // The second handshake message is b's hello, which contains b's instance ID.
   const { hello } = decodeHandshake(hellos.mock.calls[1]![0]) as { hello: Hello }
   hellos.mockRestore()
   const doubts = vi.spyOn(Channel.prototype, 'doubt')
@@ -255,7 +255,7 @@ test('a peer that dials again is refused while its connection stands, which is c
   ])
 })
 
-test('no message of a handshake counts out of its turn', () => {
+test('an out-of-order handshake message is refused with MALFORMED', () => {
   const keys = sharedKeys('a secret of thirty-two characters')
   const side = (id: string, expected?: string): Handshake => {
     const identity = { context: context(id), instance: drawInstance(), keys: () => keys }

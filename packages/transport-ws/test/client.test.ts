@@ -32,7 +32,10 @@ afterAll(async () => {
   platform.WebSocket = before
 })
 
-/** In a browser these functions throw where they are called as a method of anything but the window. */
+/**
+ * Makes these globals throw, as in a browser, when called as a method of another object. Returns a function that restores
+ * them.
+ */
 function asInBrowser(...names: ('queueMicrotask' | 'setTimeout' | 'clearTimeout')[]): () => void {
   const kept = names.map((name) => [name, globalThis[name]] as const)
   for (const [name, real] of kept) {
@@ -45,7 +48,7 @@ function asInBrowser(...names: ('queueMicrotask' | 'setTimeout' | 'clearTimeout'
   return () => Object.assign(globalThis, Object.fromEntries(kept))
 }
 
-describe('a listener that asks who connects', () => {
+describe('a listener with authenticate', () => {
   const named = webSocketListener({
     port: 0,
     authenticate: async ({ headers: { authorization } }) => {
@@ -70,7 +73,7 @@ describe('a listener that asks who connects', () => {
     connection.close()
   }
 
-  test('gives the connection the name', async () => {
+  test('sets the identity of the connection', async () => {
     await dial({ authorization: 'ada' })
     expect(identities).toEqual(['ada'])
   })
@@ -92,7 +95,7 @@ const dialers: [string, () => ClientDialer][] = [
 ]
 
 describe.each(dialers)('%s', (_name, dialer) => {
-  test('frames arrive in order both ways, then the end with its reason', async () => {
+  test('frames arrive in order in both directions, followed by the close reason', async () => {
     const client = new Caller()
     const connection = await dialer().dial(address, client)
     const server = servers.at(-1)!
@@ -104,7 +107,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     expect(connection.send(bytes('late'))).toBe('dropped')
     await server.until('closed: done')
     await client.until('closed: done')
-    // Another client's whole visit: by then the goodbye has been answered.
+    // Connect another client to give the first client's close handshake time to complete.
     const next = new Caller()
     const visit = await dialer().dial(address, next)
     await next.until('welcome')
@@ -118,7 +121,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     ])
   })
 
-  test('functions of the platform are called as a browser wants it', async () => {
+  test('timer and microtask functions are not called as methods, which browsers reject', async () => {
     const client = new Caller()
     const restore = asInBrowser('queueMicrotask', 'setTimeout', 'clearTimeout')
     try {
@@ -143,7 +146,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     expect(client.lines).toEqual(['welcome', 'closed: enough'])
   })
 
-  test('no listener, an abort, a bad address', async () => {
+  test('dial rejects with a typed error for a closed port, an invalid address and an abort', async () => {
     const code = async (promise: Promise<unknown>): Promise<unknown> => {
       const error = await promise.catch((cause: unknown) => cause)
       return isQuorateError(error) ? error.code : error
@@ -160,7 +163,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
   })
 })
 
-/** A socket of a browser over a slow line: the line takes bytes only when the test says so. */
+/** A browser WebSocket on a slow link. Its buffer drains only when the test calls `take`. */
 class SlowSocket {
   static last: SlowSocket
   binaryType = ''
@@ -184,7 +187,7 @@ class SlowSocket {
   close(): void {}
 }
 
-describe('a page that sends faster than its line takes it', () => {
+describe('a browser client that sends faster than its link allows', () => {
   const sending = async (
     frames = 30,
     bytes = 100_000,
@@ -201,7 +204,7 @@ describe('a page that sends faster than its line takes it', () => {
     return { clock, connection }
   }
 
-  test('has all of it sent without sending anything else', async () => {
+  test('drains its queue without a further call of send', async () => {
     const { clock } = await sending()
     const socket = SlowSocket.last
     expect(socket.sentBytes).toBeLessThan(1_300_000)
@@ -215,7 +218,7 @@ describe('a page that sends faster than its line takes it', () => {
     expect(clock.pending).toBe(0)
   })
 
-  test('sends a frame that comes while the socket is still full of an earlier one', async () => {
+  test('sends a frame that was queued while an earlier frame still filled the socket', async () => {
     const { clock, connection } = await sending(1, 2_000_000)
     const socket = SlowSocket.last
     clock.advance(50)
@@ -228,7 +231,7 @@ describe('a page that sends faster than its line takes it', () => {
     expect(socket.sentBytes).toBeGreaterThan(sentBytes)
   })
 
-  test('leaves no timer behind when the connection ends meanwhile', async () => {
+  test('leaves no timer if the connection closes while frames are queued', async () => {
     const { clock } = await sending()
     // A socket that was closed keeps what it had buffered.
     SlowSocket.last.onclose?.({ code: 1006, reason: '' })

@@ -1,4 +1,4 @@
-// The transport over real sockets keeps the contract of transports: plain, and with a secret.
+// Runs the transport conformance suite over real sockets, with and without a secret.
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import {
@@ -14,7 +14,7 @@ import {
   type WebSocketsOptions,
 } from '../src/index.ts'
 
-/** One server a host, which stays while the host restarts, so that addresses are known before. */
+/** Gives each host an HTTP server that outlives its restarts, so that all addresses are known in advance. */
 function harness(options: WebSocketsOptions): TransportHarness {
   return {
     async create(hosts) {

@@ -1,4 +1,4 @@
-// Limits on connections count those that are open: each one that ends frees its place.
+// Connection limits count open connections only: closing a connection frees its slot.
 import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -7,7 +7,7 @@ import { webSocketListener } from '../src/index.ts'
 import { raw, upgradeRequest } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
-/** A socket whose upgrade was answered; `undefined` if it was closed instead. */
+/** Requests an upgrade. Returns the socket if the server responded, or `undefined` if the server closed it. */
 async function admitted(port: number): Promise<Socket | undefined> {
   const { socket, closed, received } = await raw(port)
   socket.write(upgradeRequest())
@@ -16,7 +16,7 @@ async function admitted(port: number): Promise<Socket | undefined> {
 }
 
 test.each(['connectionsMax', 'connectionsPerAddressMax'])(
-  '%s admits as many again as have left',
+  '%s admits one new connection for each closed connection',
   async (limit) => {
     const clock = new ManualClock(setImmediate)
     const callers: Caller[] = []
@@ -56,7 +56,7 @@ test.skipIf(process.platform !== 'linux')(
     try {
       await once(first.connect({ ...from, host: '127.0.0.1' }), 'connect')
       second.connect({ ...from, host: '127.0.0.2', localPort: first.localPort! })
-      // The checks of life, and two deadlines.
+      // Wait for three timers: the liveness check and two handshake timeouts.
       await Promise.all([once(second, 'connect'), clock.until(3)])
       first.write(upgradeRequest())
       await once(first, 'data')
@@ -71,7 +71,7 @@ test.skipIf(process.platform !== 'linux')(
 )
 
 test.each(['connectionsMax', 'connectionsPerAddressMax'])(
-  'a user who has reached %s loses a connection to another user, but not to a stranger',
+  'a user who has reached %s loses a connection to another user, but not to an unauthenticated client',
   async (limit) => {
     const identities = ['bob 1', 'bob 2', 'bob 3', undefined, 'ann 1', 'bob 4']
     const listener = webSocketListener({
@@ -104,7 +104,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
   },
 )
 
-test('above the connection limit, the oldest silent socket gives way to a new one', async () => {
+test('above the connection limit, a new socket evicts the oldest silent socket', async () => {
   const listener = webSocketListener({ port: 0, connectionsMax: 1, authenticate: () => undefined })
   await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => new Caller())
   try {

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 5_000
 
 afterEach(closeHosts)
 
-/** A resolver that gives the loopback address for every name, once the result is called. */
+/** Mocks DNS to resolve every name to loopback. Lookups stay pending until the returned function is called. */
 function holdLookups(): () => void {
   const { lookup } = dns
   const asked: (() => void)[] = []
@@ -49,19 +49,22 @@ test('a dial opens after a lookup that takes longer than its time limit', async 
   expect([outcomes, clock.pending]).toEqual([['open'], 0])
 })
 
-test.each(['127.0.0.1', 'peer.test'])('a dial of %s fails at a silent server', async (name) => {
-  const server = createServer((socket) => socket.on('error', () => {}).resume())
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => void server.close())
-  const { port } = server.address() as AddressInfo
-  const { clock, outcomes, answer } = dialing(`ws://${name}:${port}`)
-  answer()
-  await once(server, 'connection')
-  clock.advance(TIMEOUT_MS)
-  expect(outcomes).toEqual([`no answer within ${TIMEOUT_MS} ms`])
-})
+test.each(['127.0.0.1', 'peer.test'])(
+  'a dial of %s times out if the server does not respond',
+  async (name) => {
+    const server = createServer((socket) => socket.on('error', () => {}).resume())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void server.close())
+    const { port } = server.address() as AddressInfo
+    const { clock, outcomes, answer } = dialing(`ws://${name}:${port}`)
+    answer()
+    await once(server, 'connection')
+    clock.advance(TIMEOUT_MS)
+    expect(outcomes).toEqual([`no answer within ${TIMEOUT_MS} ms`])
+  },
+)
 
-test('a dial that is given up during its lookup leaves no timer', async () => {
+test('a dial that is aborted during its DNS lookup leaves no timer', async () => {
   const { transport } = await host('b')
   const { ws, clock, outcomes, answer } = dialing(`ws://peer.test:${transport.port}`)
   ws.terminate()
@@ -93,7 +96,7 @@ test('a new address of a peer does not wait for the lookup of the previous one',
   await a.inbox.until('b reachable')
 })
 
-test('a dial goes on when its address is set again', async () => {
+test('a dial continues when setPeer sets the same address again', async () => {
   const { a, named, answer } = await lookingUp()
   a.transport.setPeer('b', named)
   answer()
@@ -101,7 +104,7 @@ test('a dial goes on when its address is set again', async () => {
   expect(a.inbox.lines).toEqual(['b reachable'])
 })
 
-/** The time that each socket had for one address of its name; Node measures it on its own clock. */
+/** Records each socket's per-address connect timeout. Node's timer for it does not use the manual clock. */
 function addressLimits(): () => (number | undefined)[] {
   const connect = vi.spyOn(net, 'connect')
   onTestFinished(() => connect.mockRestore())
@@ -111,7 +114,7 @@ function addressLimits(): () => (number | undefined)[] {
     )
 }
 
-test('every second dial gives each address of a name a round trip of a second', async () => {
+test('every second dial of a peer allows 1,250 ms for each address of a name', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { backoff: { maxMs: 100 } }, { clock })
   // It does not know `a`, and so refuses every dial.
@@ -127,7 +130,7 @@ test('every second dial gives each address of a name a round trip of a second', 
   expect(limits()).toEqual([undefined, 1_250, undefined, 1_250])
 })
 
-test('every second dial of a client does so too, while they fail', async () => {
+test('every second dial of a client allows 1,250 ms for each address while dials keep failing', async () => {
   const { transport } = await host('b')
   const answer = holdLookups()
   const limits = addressLimits()
@@ -171,13 +174,13 @@ test('a client connects after a lookup that takes longer than its default time l
   expect(await outcome).toBe('open')
 })
 
-test('the timeoutMs that a client is given includes the lookup', async () => {
+test('an explicit timeoutMs of a client includes the DNS lookup', async () => {
   const { clock, outcome } = calling(await namedListener(), 300)
   clock.advance(300)
   expect(await outcome).toMatchObject({ code: 'UNAVAILABLE' })
 })
 
-test('a client gives up a silent server with a name', async () => {
+test('a client that dials by name times out if the server does not respond', async () => {
   const server = createServer((socket) => socket.on('error', () => {}).resume())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
@@ -208,7 +211,7 @@ test.each([undefined, 300])(
     const abandoned = dialer.dial(url, new Caller(), { signal: stop.signal })
     stop.abort()
     await expect(abandoned).rejects.toMatchObject({ code: 'ABORTED' })
-    // An answer is not kept: each round has one lookup.
+    // Results are not cached, so each round makes one lookup.
     for (const lookups of [1, 2]) {
       const dials = [dialer.dial(url, new Caller()), dialer.dial(url, new Caller())]
       expect(dns.lookup).toHaveBeenCalledTimes(lookups)

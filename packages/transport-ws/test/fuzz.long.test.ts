@@ -1,5 +1,5 @@
-// Every decoder against damaged input: it returns what was written or refuses with a typed error,
-// in bounded time and memory. QUORATE_FUZZ_INPUTS makes the run longer, QUORATE_SEED repeats one.
+// Fuzzes every decoder with corrupted input. A decoder must return what was encoded or throw a typed error, in bounded time
+// and memory. QUORATE_FUZZ_INPUTS sets the number of inputs, and QUORATE_SEED reproduces a run.
 import { readFileSync } from 'node:fs'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -30,7 +30,7 @@ function batch(bytes: Uint8Array): Outcome {
   return 'ok'
 }
 
-/** The same for a message of a handshake. */
+/** Decodes a handshake message. An accepted hello or proof must re-encode to the same bytes. */
 function handshake(bytes: Uint8Array): Outcome {
   const message = typed(() => decodeHandshake(bytes))
   if (message === undefined) return 'refused'
@@ -50,7 +50,7 @@ function handshake(bytes: Uint8Array): Outcome {
 
 const keys = sharedKeys('a secret of thirty-two characters')
 
-/** A whole side of a handshake, in each of its states: it never throws, and never lets one in. */
+/** Feeds two messages to an acceptor, which must neither throw nor accept the peer. */
 function side(first: Uint8Array, second: Uint8Array): Outcome {
   const identity = { context: context('b'), instance: drawInstance(), keys: () => keys }
   const acceptor = new Handshake(identity, undefined, { checkPeer() {}, admit() {} })
@@ -59,7 +59,7 @@ function side(first: Uint8Array, second: Uint8Array): Outcome {
   return steps[0]?.refusal === undefined ? 'ok' : 'refused'
 }
 
-/** A client's connection: frames are told or the reason why it must end. */
+/** Feeds a message to a client connection, which either delivers the frames or returns a reason to close. */
 function connection(bytes: Uint8Array): Outcome {
   const socket = { bufferedAmount: 0, send() {}, close() {}, defer() {} }
   const limits = { frameBytesMax: FRAME_BYTES_MAX, queueBytesMax: 1_000 }
@@ -67,7 +67,7 @@ function connection(bytes: Uint8Array): Outcome {
   const caller = new Caller()
   receiver.attach(caller)
   const fault = receiver.receive(bytes)
-  // Nothing of a malformed message is told.
+  // A malformed message must deliver no frames.
   if (fault !== undefined && caller.frames.length > 0) throw new Error('part of it was told')
   return fault === undefined ? 'ok' : 'refused'
 }
@@ -86,7 +86,7 @@ function typed<T>(run: () => T): T | undefined {
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
 
-/** What is in use. Garbage does not count: how much of it may gather depends on what else the process holds. */
+/** Memory in use after garbage collection. Garbage is excluded because its amount depends on the rest of the process. */
 function memory(): number {
   collect()
   const { heapUsed, external } = process.memoryUsage()
@@ -131,11 +131,11 @@ test.each(DECODERS)(`${INPUTS} damaged inputs, seed ${seed}: %s`, (name, input, 
   }
   const grownBytes = memory() - heapBefore
   console.log(`${name}: ${INPUTS} inputs, ${outcomes.ok} accepted, ${outcomes.refused} refused`)
-  // The inputs reach both ends: a fuzzer that is always refused at the first byte finds nothing.
+  // Both outcomes must occur: a fuzzer whose inputs are always refused at the first byte finds nothing.
   expect(outcomes.ok).toBeGreaterThan(INPUTS / 100)
   expect(outcomes.refused).toBeGreaterThan(INPUTS / 4)
   expect(grownBytes).toBeLessThan(64 * 1_048_576)
-  // The collector of memory counts here too, so that a few are no fault of a decoder.
+  // CPU time includes garbage collection, so allow a few slow inputs.
   expect(slow).toBeLessThan(INPUTS / 1_000)
 })
 
@@ -150,7 +150,7 @@ test.each(corpus)('the corpus: %s %s (%s)', (decoder, expected, _what, hex) => {
   expect(decoders.map((decode) => decode(bytes))).toEqual(decoders.map(() => expected))
 })
 
-test('truncated at every byte and with every single bit flipped', () => {
+test('decoders handle truncation at every byte and every single-bit flip', () => {
   const make = fuzzer(7)
   for (let round = 0; round < 40; round++) {
     for (const [decode, message] of [
@@ -168,7 +168,7 @@ test('truncated at every byte and with every single bit flipped', () => {
   }
 })
 
-test('a length that cannot be true costs nothing', () => {
+test('an oversized frame length is refused without allocating memory for it', () => {
   const heap = process.memoryUsage().external
   for (const length of [2 ** 31, 2 ** 32 - 1, Number.MAX_SAFE_INTEGER, FRAME_BYTES_MAX + 1]) {
     for (let round = 0; round < 1_000; round++) {
@@ -178,12 +178,12 @@ test('a length that cannot be true costs nothing', () => {
   expect(process.memoryUsage().external - heap).toBeLessThan(16 * 1_048_576)
 })
 
-test('a message of nothing but empty frames has a bound', () => {
+test('the number of empty frames in a message is limited', () => {
   expect(batch(new Uint8Array(BATCH_FRAMES_MAX))).toBe('ok')
   expect(batch(new Uint8Array(BATCH_FRAMES_MAX + 1))).toBe('refused')
 })
 
-test('a stranger’s text cannot forge a line of a log', () => {
+test('untrusted text cannot forge a log line', () => {
   expect(printable('\n[FATAL] fake\u001b[31m\u0000\u202e')).toBe(
     '\\u000a[FATAL] fake\\u001b[31m\\u0000\\u202e',
   )

@@ -1,4 +1,4 @@
-// Makes inputs for decoders: well-formed messages, damaged where damage hurts, from a seed.
+// Generates decoder inputs from a seed: well-formed messages, and corrupted versions of them.
 import { createRandom, type Random } from '@quorate/core'
 import { framedBytes, writeFrame } from '../src/batch.ts'
 import { encodeHello, encodeProof, encodeRefusal, kind, type Hello } from '../src/wire.ts'
@@ -23,7 +23,7 @@ const EXTREMES = [
 export interface Fuzzer {
   readonly random: Random
   handshake(): Uint8Array
-  /** A hello of host a to host b of cluster c, which holds the secret of this name. */
+  /** A hello from host a to host b in cluster c that offers the secret named `keyName`. */
   greeting(keyName: Uint8Array): Uint8Array
   batch(): Uint8Array
   damage(message: Uint8Array): Uint8Array
@@ -64,10 +64,10 @@ export function fuzzer(seed: number): Fuzzer {
   const damages: ((message: Uint8Array) => Uint8Array)[] = [
     (message) => message.subarray(0, random.below(message.length + 1)),
     (message) => flip(message, random.below(message.length * 8 || 1)),
-    // A byte of structure becomes a number that no decoder should believe.
+    // Replace a byte with an extreme varint.
     (message) => splice(message, random.below(message.length + 1), 1, varint(pick(EXTREMES))),
     (message) => splice(message, random.below(message.length + 1), 0, varint(pick(EXTREMES))),
-    // The same number in more bytes than it needs.
+    // Replace a byte with an overlong varint.
     (message) => splice(message, random.below(message.length + 1), 1, [0x80, 0x80, 0x00]),
     (message) => splice(message, random.below(message.length + 1), random.below(9), []),
     (message) => splice(message, message.length, 0, some(random.below(9))),

@@ -58,7 +58,7 @@ test('a reset connection to a live peer is not reported', async () => {
   expect([a.inbox.gone.lines, b.inbox.gone.lines]).toEqual([[], []])
 })
 
-test('a probe that an ending process accepts and resets tries again', async () => {
+test('a probe retries when an exiting process accepts and then resets its connection', async () => {
   const url = await listen((socket, server) => {
     server.close()
     socket.resetAndDestroy()

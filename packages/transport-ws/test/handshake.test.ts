@@ -1,5 +1,4 @@
-// The handshake without sockets: who is refused, what is proven, and what a recorded message is
-// worth on another connection.
+// The handshake without sockets: refusals, proofs of the secret, and protection against replay.
 import { isQuorateError, type TransportContext } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { drawInstance, Handshake, type HandshakeStep, type Judge } from '../src/handshake.ts'
@@ -55,17 +54,17 @@ const pair = (one: SideOptions = {}, two: SideOptions = {}): [Handshake, Handsha
   side('b', two),
 ]
 
-describe('two hosts that fit', () => {
+describe('two compatible hosts', () => {
   test.each([
     ['without a secret', {}],
-    ['with one', { secret: SECRET }],
-  ])('%s agree on who they are', (_name, options) => {
+    ['with a secret', { secret: SECRET }],
+  ])('%s identify each other', (_name, options) => {
     const { dialer, acceptor } = run(...pair(options, options))
     expect(dialer?.peer?.id).toBe('b')
     expect(acceptor?.peer?.id).toBe('a')
   })
 
-  test('agree during a change of secrets on one that both hold', () => {
+  test('agree on a common secret during a secret rotation', () => {
     const { dialer, acceptor } = run(...pair({ secret: [OTHER, SECRET] }, { secret: SECRET }))
     expect([dialer?.peer?.id, acceptor?.peer?.id]).toEqual(['b', 'a'])
   })
@@ -78,12 +77,12 @@ describe('two hosts that fit', () => {
   })
 })
 
-describe('is refused, and both sides know why:', () => {
+describe('the handshake is refused with a reason:', () => {
   const cases: [string, string, SideOptions, SideOptions][] = [
     ['another cluster', 'CLUSTER_MISMATCH', { over: { cluster: 'other' } }, {}],
     ['another wire version', 'WIRE_VERSION_MISMATCH', { over: { wireVersion: 7 } }, {}],
     ['a host that was dialed under another name', 'UNAUTHORIZED', { expects: 'z' }, {}],
-    ['a host that calls itself by our name', 'UNAUTHORIZED', { over: { host: 'b' } }, {}],
+    ['a dialer with the same name as the acceptor', 'UNAUTHORIZED', { over: { host: 'b' } }, {}],
     ['a secret where none is expected', 'UNAUTHORIZED', { secret: SECRET }, {}],
     ['no secret where one is expected', 'UNAUTHORIZED', {}, { secret: SECRET }],
     ['another secret', 'UNAUTHORIZED', { secret: OTHER }, { secret: SECRET }],
@@ -95,7 +94,7 @@ describe('is refused, and both sides know why:', () => {
     expect(dialer?.refusal?.reason).toBe(acceptor?.refusal?.reason)
   })
 
-  test('the host that was reached refuses a connection that is for another', () => {
+  test('a connection that is meant for another host', () => {
     const { acceptor } = run(...pair({ expects: 'z' }))
     expect(acceptor?.refusal).toMatchObject({ by: 'us', reason: 'a connection for z reached b' })
   })
@@ -117,7 +116,7 @@ describe('is refused, and both sides know why:', () => {
 describe('with a secret,', () => {
   const both: [SideOptions, SideOptions] = [{ secret: SECRET }, { secret: SECRET }]
 
-  test('a changed bit anywhere ends the handshake', () => {
+  test('flipping any bit of any message fails the handshake', () => {
     const lengths = run(...pair(...both)).sent.map((message) => message.length)
     let tried = 0
     for (const [number, length] of lengths.entries()) {
@@ -136,7 +135,7 @@ describe('with a secret,', () => {
     expect(tried).toBeGreaterThan(1_500)
   })
 
-  test('recorded messages are worth nothing on another connection', () => {
+  test('handshake messages replayed on another connection are refused', () => {
     const { sent } = run(...pair(...both))
     // A peer that replays the dialer's messages meets another nonce of the acceptor.
     const acceptor = side('b', both[1])
@@ -148,8 +147,8 @@ describe('with a secret,', () => {
     expect(dialer.receive(sent[1]!).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('a proof cannot be sent back to its author', () => {
-    // The stranger mirrors everything: it answers a's hello with what a itself would say as b.
+  test('the dialer refuses an acceptor that echoes its key names without a valid proof', () => {
+    // An acceptor without the secret claims the dialer's own key names, and sends a proof of zeros.
     const mirror = side('b', {})
     const dialer = side('a', { ...both[0], expects: 'b' })
     const hello = dialer.start()
@@ -160,7 +159,7 @@ describe('with a secret,', () => {
     expect(dialer.receive(forged).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('the acceptor’s own proof does not serve the dialer', () => {
+  test('the acceptor refuses its own proof when the dialer reflects it', () => {
     const acceptor = side('b', both[1])
     const hello = side('a', { ...both[0], expects: 'b' }).start()
     const [answer] = acceptor.receive(hello).send
@@ -168,7 +167,7 @@ describe('with a secret,', () => {
     expect(acceptor.receive(encodeProof(proven.proof)).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('messages are sealed: in order, once, on this connection, in this direction', () => {
+  test('a sealed message is valid only once, in order, on its own connection and in its own direction', () => {
     const { dialer, acceptor } = run(...pair(...both))
     const sealed = (fill: number): Uint8Array => {
       const message = new Uint8Array(20 + TAG_BYTES).fill(fill)
@@ -178,7 +177,7 @@ describe('with a secret,', () => {
     const [first, second, third] = [sealed(1), sealed(2), sealed(3)]
     const check = (message: Uint8Array): boolean => acceptor!.peer!.seals!.receive.check(message)
     expect(check(first)).toBe(true)
-    // Each failure ends a connection, so each is tried on a copy of the state: another handshake.
+    // A failed check closes a real connection, so later cases use new handshakes where they need a clean state.
     expect(check(third)).toBe(false)
     const fresh = run(...pair(...both))
     expect(fresh.acceptor!.peer!.seals!.receive.check(first)).toBe(false)
@@ -191,14 +190,14 @@ describe('with a secret,', () => {
     expect(again.acceptor!.peer!.seals!.receive.check(new Uint8Array(TAG_BYTES))).toBe(false)
   })
 
-  test('one in a Buffer is copied, so that its owner may clear it', () => {
+  test('a Buffer is copied, so that the caller may zero it', () => {
     const secret = Buffer.from(SECRET)
     const keys = sharedKeys(secret)
     secret.fill(0)
     expect(keys).toEqual(sharedKeys(SECRET))
   })
 
-  test('short ones, none and too many are refused before anything is opened', () => {
+  test('a short secret, an empty list and too many secrets are rejected with INVALID_OPTIONS', () => {
     for (const bad of ['short', [], [1, 2, 3, 4, 5].map((n) => `${n} of the secrets`)]) {
       const failure = catching(() => sharedKeys(bad))
       expect(isQuorateError(failure, 'INVALID_OPTIONS')).toBe(true)

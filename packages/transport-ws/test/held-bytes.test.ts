@@ -1,4 +1,4 @@
-// What a listener counts as the memory of a client does not grow while the client holds nothing.
+// How a listener accounts for the memory that each client uses.
 import { fairPool } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
@@ -6,7 +6,7 @@ import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
-test('pings after a message in parts count for nothing', async () => {
+test('pings after a fragmented message do not count towards waitingBytesMax', async () => {
   const caller = new Caller()
   const listener = webSocketListener({ port: 0, waitingBytesMax: 10_000 })
   await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => caller)

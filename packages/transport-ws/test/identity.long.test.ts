@@ -1,4 +1,4 @@
-// Identity over real sockets: wiped disks, old copies, doubles, messages of other connections.
+// Peer identity over real sockets: wiped disks, stale disk copies, duplicate processes and replayed messages.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import type { TransportContext } from '@quorate/core'
@@ -21,7 +21,7 @@ const count = (lines: readonly string[], line: string): number =>
 
 const quick = { backoff: { baseMs: 5, maxMs: 20 } }
 
-test('a host that comes back with another storage is refused until it is named anew', async () => {
+test('a host that returns with different storage is refused until setPeer is called for it', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
   await b.inbox.until('a reachable')
@@ -48,7 +48,7 @@ test.each([
   expect([[...reported], a.inbox.lines]).toEqual([expected, []])
 })
 
-test('a host that is named anew while it is connected is still refused with another storage', async () => {
+test('setPeer for a peer with a live connection does not let it return with different storage', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
   await b.inbox.until('a reachable')
@@ -62,7 +62,7 @@ test('a host that is named anew while it is connected is still refused with anot
   expect(wiped.inbox.lines).toEqual([])
 })
 
-test('a host on a copy of an older disk is refused, on the newer one it is not', async () => {
+test('a host is refused with an older copy of its disk, and accepted with the current disk', async () => {
   const a = await host('a', { peers: { b: '' } })
   const start = (epoch: number): Promise<TestHost> =>
     host('b', { peers: { a: a.url }, ...quick }, { store: 'disk', epoch })
@@ -77,7 +77,7 @@ test('a host on a copy of an older disk is refused, on the newer one it is not',
   await next.inbox.until('a reachable')
 })
 
-test('a host that says that its storage is lost is let in with another, and not with an older one', async () => {
+test('a rejoining host is accepted with new storage, but not with an older copy of that storage', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
   await b.inbox.until('a reachable')
@@ -91,7 +91,7 @@ test('a host that says that its storage is lost is let in with another, and not 
   expect(older.inbox.lines).toEqual([])
 })
 
-test('a host that repeats the start of another process is refused: the disk was copied', async () => {
+test('a new process that repeats the epoch of an earlier process is refused as a disk copy', async () => {
   const a = await host('a', { peers: { b: '' } })
   const start = (): Promise<TestHost> =>
     host('b', { peers: { a: a.url }, ...quick }, { store: 'disk', epoch: 5 })
@@ -103,7 +103,7 @@ test('a host that repeats the start of another process is refused: the disk was 
   expect(copy.inbox.lines).toEqual([])
 })
 
-test('of two processes under one name, one connection stands at a time', async () => {
+test('only one of two processes with the same ID is connected at a time', async () => {
   const a = await host('a', { peers: { b: '' } })
   const first = await host('b', { peers: { a: a.url }, ...quick })
   await first.inbox.until('a reachable')
@@ -114,13 +114,13 @@ test('of two processes under one name, one connection stands at a time', async (
   await second.inbox.until('a reachable')
   await a.inbox.until((lines) => count(lines, 'b reachable') >= 2)
   const news = a.inbox.lines.filter((line) => line.includes('reachable'))
-  // Told in pairs: never two connections at once.
+  // The events alternate, so there were never two connections at once.
   expect(news.every((line, at) => line === (at % 2 === 0 ? 'b reachable' : 'b unreachable'))).toBe(
     true,
   )
 })
 
-/** A handshake of `b` as far as its last message, which `end` sends; `end` resolves with the answer. */
+/** Runs a handshake as `b` up to its last message. `end` sends that message and waits for the response. */
 async function begin(
   a: TestHost,
   run: Partial<TransportContext>,
@@ -139,7 +139,7 @@ async function begin(
   return { ws, end }
 }
 
-/** No handshake and no connection of this host ends by time. */
+/** Starts host `a` on a manual clock, so that its handshakes and connections never time out. */
 const patient = (): Promise<TestHost> =>
   host('a', { peers: { b: '' } }, { clock: new ManualClock(setImmediate) })
 
@@ -165,7 +165,7 @@ test.each([
   expect(a.inbox.lines).toEqual(['b reachable'])
 })
 
-test('a host that is named anew during the handshake of a dead run may come with another storage', async () => {
+test('setPeer during the handshake of a dead process lets the peer return with different storage', async () => {
   const a = await patient()
   const late = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('b', '')
@@ -175,7 +175,7 @@ test('a host that is named anew during the handshake of a dead run may come with
   expect(await acceptsSecond(a)).toBe(true)
 })
 
-test('a host that is named anew during its handshake connects, and its storage is kept', async () => {
+test('setPeer during the handshake of a live peer lets it connect, and different storage is still refused', async () => {
   const a = await patient()
   const slow = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('b', '')
@@ -186,7 +186,7 @@ test('a host that is named anew during its handshake connects, and its storage i
   expect(await acceptsSecond(a)).toBe(false)
 })
 
-test('a handshake is not affected when another host connects or is named', async () => {
+test('a handshake is not affected by setPeer for another host, or by that host connecting', async () => {
   const a = await patient()
   const slow = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('c', '')
@@ -199,7 +199,7 @@ test('a handshake is not affected when another host connects or is named', async
   expect(await acceptsSecond(a)).toBe(false)
 })
 
-/** A patient host that has dialed a run of `b`, whose last message `end` sends. It dials no more. */
+/** Starts a host on a manual clock and lets it dial a fake `b` once. `end` sends the last handshake message of `b`. */
 async function dialing(
   id: string,
   run: Partial<TransportContext>,
@@ -223,8 +223,8 @@ async function dialing(
   return { dialer, ws, end: () => answer(proof as Buffer) }
 }
 
-test('the late answer to a dial does not replace the connection of a later run', async () => {
-  // The larger name, since the smaller one refuses other connections during its own handshake.
+test('a late response to a dial does not replace the connection of a newer process', async () => {
+  // Use a name larger than `b`, because the host with the smaller name refuses connections during its own handshake.
   const { dialer, ws, end } = await dialing('c', { store: 'first', epoch: 7, rejoin: true })
   await host('b', { peers: { c: dialer.url }, ...quick }, { store: 'second', epoch: 2 })
   await dialer.inbox.until('b reachable')
@@ -233,7 +233,7 @@ test('the late answer to a dial does not replace the connection of a later run',
   expect(dialer.inbox.lines).toEqual(['b reachable'])
 })
 
-test('a host that is named anew while its dead run is dialed may come with another storage', async () => {
+test('setPeer during a dial of a dead process lets the peer return with different storage', async () => {
   const { dialer, ws, end } = await dialing('a', { store: 'first', epoch: 7 })
   dialer.transport.setPeer('b', '')
   end()
@@ -245,7 +245,7 @@ test('a host that is named anew while its dead run is dialed may come with anoth
 
 const secret = 'a secret of thirty-two characters'
 
-/** A peer that holds the secret and speaks by hand. */
+/** Connects as a peer that knows the secret, and lets the test seal and send its messages. */
 async function byHand(
   a: TestHost,
   id: string,
@@ -283,7 +283,7 @@ async function byHand(
   return { ws, seal, ended }
 }
 
-test('a host that is named anew while its dead connection stands may come with another storage', async () => {
+test('setPeer while a dead connection is still open lets the peer return with different storage', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const dead = await byHand(a, 'b')
   await a.inbox.until('b reachable')
@@ -298,7 +298,7 @@ test('a host that is named anew while its dead connection stands may come with a
   expect(next.inbox.lines).toEqual(['a reachable'])
 })
 
-test('the storage of a host that replaces its dead connection is kept, although it was named anew', async () => {
+test('the storage of a peer that replaces its dead connection is remembered despite an earlier setPeer', async () => {
   const a = await host('a', { secret, peers: { b: '' }, checkIntervalMs: 200 })
   const { ws } = await byHand(a, 'b')
   onTestFinished(() => ws.terminate())
@@ -317,7 +317,7 @@ test('the storage of a host that replaces its dead connection is kept, although 
   expect(wiped.inbox.lines).toEqual([])
 })
 
-test('a message of an earlier connection, played again, ends the connection', async () => {
+test('a message replayed from an earlier connection closes the connection', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const one = await byHand(a, 'b')
   const recorded = one.seal('pay once')
@@ -332,7 +332,7 @@ test('a message of an earlier connection, played again, ends the connection', as
   expect(count(a.inbox.lines, 'b:pay once')).toBe(1)
 })
 
-test('a message of another peer’s connection ends the connection', async () => {
+test('a message sealed for another peer’s connection closes the connection', async () => {
   const a = await host('a', { secret, peers: { b: '', c: '' } })
   const b = await byHand(a, 'b')
   const c = await byHand(a, 'c')
@@ -343,7 +343,7 @@ test('a message of another peer’s connection ends the connection', async () =>
   b.ws.close()
 })
 
-test('the same message twice on one connection ends it after the first', async () => {
+test('a message sent twice is delivered once, and closes the connection', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await byHand(a, 'b')
   const message = b.seal('once')
@@ -354,7 +354,7 @@ test('the same message twice on one connection ends it after the first', async (
   expect(count(a.inbox.lines, 'b:once')).toBe(1)
 })
 
-test('a removed member is cut off and stays out', async () => {
+test('a removed member is disconnected and cannot reconnect', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await byHand(a, 'b')
   b.ws.send(b.seal('while a member'))

@@ -1,4 +1,4 @@
-// A limit on frames that needs more than the 32 bits that `ws` keeps of it, or exceeds the send queue.
+// Frame limits that overflow the 32-bit limit of `ws`, and frames that are larger than the send queue.
 import { resolveLimits } from '@quorate/core'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'

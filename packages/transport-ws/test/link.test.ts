@@ -35,7 +35,7 @@ function rig(host: string, peer: string, seed = 1) {
   return { clock, dials, news, link }
 }
 
-test('the host with the smaller name dials at once, the other one gives it time', () => {
+test('the host with the smaller name dials immediately, and the other host waits 300 ms', () => {
   const small = rig('a', 'b')
   small.link.start()
   small.clock.advance(0)
@@ -48,7 +48,7 @@ test('the host with the smaller name dials at once, the other one gives it time'
   expect(large.dials).toEqual([300])
 })
 
-test('attempts that fail come ever later, with full jitter, and never stop', () => {
+test('failed dials are retried indefinitely, with exponential backoff and full jitter', () => {
   const { clock, dials, link } = rig('a', 'b', 7)
   link.start()
   clock.advance(0)
@@ -70,7 +70,7 @@ test('attempts that fail come ever later, with full jitter, and never stop', () 
   expect(Math.max(...late)).toBeGreaterThan(9_000)
 })
 
-test('a thousand hosts that lost a peer together do not come back together', () => {
+test('a thousand hosts that lose a peer at the same time spread out their reconnects', () => {
   const backoffs = Array.from({ length: 1_000 }, (_, seed) => new Backoff(createRandom(seed)))
   for (let attempt = 0; attempt < 8; attempt++) for (const each of backoffs) each.nextMs()
   const tenths = Array.from({ length: 10 }, () => 0)
@@ -79,11 +79,11 @@ test('a thousand hosts that lost a peer together do not come back together', () 
   expect(Math.max(...tenths)).toBeLessThan(140)
 })
 
-test('a connection that does not last makes no early attempt', () => {
+test('a short-lived connection does not reset the backoff', () => {
   const { clock, dials, link } = rig('a', 'b', 3)
   link.start()
   clock.advance(0)
-  // A peer that takes connections and drops them at once is dialed as one that is away.
+  // A peer that accepts connections and drops them immediately gets the same backoff as an unreachable peer.
   for (let attempt = 0; attempt < 30; attempt++) {
     const each = channel('us')
     link.adopt(each)
@@ -103,8 +103,8 @@ test('a connection that does not last makes no early attempt', () => {
   expect(dials.at(-1)! - lostAt).toBeLessThan(100)
 })
 
-describe('of two connections', () => {
-  // What both ends decide, for every pair of who dialed what is there and what comes.
+describe('with two connections to a peer,', () => {
+  // Whether `host` lets a connection dialed by `second` replace one dialed by `first`.
   const decide = (
     host: string,
     peer: string,
@@ -116,7 +116,7 @@ describe('of two connections', () => {
     return link.admits(second, instance)
   }
 
-  test('a newer one of the same dialer replaces the older', () => {
+  test('a newer connection from the same dialer replaces the older one', () => {
     for (const [host, peer] of [
       ['a', 'b'],
       ['b', 'a'],
@@ -126,13 +126,13 @@ describe('of two connections', () => {
     }
   })
 
-  test('that crossed, the one of the smaller name stays, at both ends', () => {
+  test('both ends keep the connection dialed by the smaller name', () => {
     // At a: its own replaces b's, b's does not replace its own. At b: the mirror image.
     expect([decide('a', 'b', 'them', 'us'), decide('a', 'b', 'us', 'them')]).toEqual([true, false])
     expect([decide('b', 'a', 'us', 'them'), decide('b', 'a', 'them', 'us')]).toEqual([true, false])
   })
 
-  test('the one of a host that was restarted replaces whatever was before', () => {
+  test('the connection of a restarted peer replaces the existing one', () => {
     const { link, news } = rig('a', 'b')
     const old = channel('us')
     link.adopt(old)
@@ -141,12 +141,12 @@ describe('of two connections', () => {
     link.adopt(channel('them', restarted))
     expect(old.ends).toEqual(['replaced by a newer connection'])
     expect(news).toEqual(['reachable', 'unreachable', 'reachable'])
-    // The end of the old one is no news any more.
+    // The end of the replaced connection is not reported again.
     link.lost(old)
     expect(news).toHaveLength(3)
   })
 
-  test('none is taken from the larger name while the smaller one’s handshake is under way', () => {
+  test('the host with the smaller name refuses an incoming connection during its own handshake', () => {
     const { link } = rig('a', 'b')
     link.handshaking = true
     expect(link.admits('them', instance)).toBe(false)
@@ -156,7 +156,7 @@ describe('of two connections', () => {
   })
 })
 
-test('a peer without an address is never dialed, and a removed one no more', () => {
+test('a peer is not dialed while it has no address, or after it is removed', () => {
   const { clock, dials, link } = rig('a', 'b')
   link.url = ''
   link.start()
@@ -189,7 +189,7 @@ test('a peer that loses its address before an attempt is not dialed', () => {
 })
 
 describe('after attempts that failed', () => {
-  /** A link whose next wait is at its bound of ten seconds. */
+  /** A link whose backoff has reached its maximum. */
   function tired(host: string, peer: string) {
     const clock = new ManualClock(setImmediate)
     const dials: number[] = []
@@ -216,18 +216,21 @@ describe('after attempts that failed', () => {
     ['a', 4_999, 1_000],
     ['a', 5_000, 100],
     ['c', 5_000, 400],
-  ])('%s dials b, after a connection of %i ms, in %i ms', (host, lastedMs, expected) => {
-    const { clock, link, nextWait } = tired(host, 'b')
-    const each = channel('them')
-    clock.advance(50)
-    link.adopt(each)
-    expect(clock.pending).toBe(0)
-    clock.advance(lastedMs)
-    link.lost(each)
-    expect(nextWait()).toBe(expected)
-  })
+  ])(
+    '%s loses a connection to b that lasted %i ms, and redials after %i ms',
+    (host, lastedMs, expected) => {
+      const { clock, link, nextWait } = tired(host, 'b')
+      const each = channel('them')
+      clock.advance(50)
+      link.adopt(each)
+      expect(clock.pending).toBe(0)
+      clock.advance(lastedMs)
+      link.lost(each)
+      expect(nextWait()).toBe(expected)
+    },
+  )
 
-  test('another address is dialed at once, and soon again', () => {
+  test('a new address is dialed immediately, and resets the backoff', () => {
     const { link, nextWait } = tired('a', 'b')
     link.redirect('ws://other')
     expect(nextWait()).toBe(0)

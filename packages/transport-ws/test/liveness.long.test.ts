@@ -1,5 +1,5 @@
-// Checks of life: a peer that talks on and never reads, one that was only slow, and one behind a line
-// over which a single message takes longer than a silent peer is given.
+// Liveness checks: a peer that sends but never reads, a peer that reads slowly, and links so slow that one message takes
+// longer than the liveness timeout.
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -11,7 +11,7 @@ import { Caller, closeHosts, context, host } from './rig.ts'
 
 function watched(frameBytesMax = defaultLimits.frameBytesMax) {
   const socket = { bytesRead: 0, bytesWritten: 0, writableLength: 0, writableNeedDrain: false }
-  /** For each report, what is called once it is written. */
+  /** The write callback of each unsolicited pong. */
   const reports: (() => void)[] = []
   const pong = (_data: undefined, _mask: undefined, written: () => void) => reports.push(written)
   const ws = { readyState: WebSocket.OPEN, ping() {}, pong, on() {} }
@@ -23,7 +23,7 @@ function watched(frameBytesMax = defaultLimits.frameBytesMax) {
   return { socket, reports, check: () => liveness.check() }
 }
 
-test('a peer that sends and never reads is given up after three checks, and not before', () => {
+test('a peer that sends but never reads is disconnected after three checks, and not before', () => {
   const { socket, check } = watched()
   Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
   check()
@@ -33,7 +33,7 @@ test('a peer that sends and never reads is given up after three checks, and not 
   }
 })
 
-test('a peer that reads a little between checks stays', () => {
+test('a peer that reads a little between checks stays connected', () => {
   const { socket, check } = watched()
   Object.assign(socket, { bytesWritten: 1_000, writableLength: 900 })
   for (let count = 0; count < 20; count++) {
@@ -43,7 +43,7 @@ test('a peer that reads a little between checks stays', () => {
   }
 })
 
-test('a receiver reports progress also into a full socket, one report at a time', () => {
+test('a receiver sends unsolicited pongs even if its socket is full, one at a time', () => {
   const { socket, reports, check } = watched()
   socket.writableNeedDrain = true
   const receive = (): number => {
@@ -56,7 +56,7 @@ test('a receiver reports progress also into a full socket, one report at a time'
   expect(receive()).toBe(2)
 })
 
-test('what arrived while nothing waited to be sent does not shorten the wait for an answer', () => {
+test('bytes received while the send buffer was empty do not shorten the wait for a pong', () => {
   const { socket, check } = watched()
   socket.bytesRead += 40_000_000
   check()
@@ -68,7 +68,7 @@ test('what arrived while nothing waited to be sent does not shorten the wait for
 })
 
 test.each([16_777_216, 67_108_864])(
-  'a peer whose answers wait behind what it sends stays as long as they can take: %i bytes',
+  'a peer whose pongs are queued behind its data stays connected for one frame plus buffers: %i bytes',
   (frameBytesMax) => {
     const { socket, check } = watched(frameBytesMax)
     Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
@@ -83,7 +83,7 @@ test.each([16_777_216, 67_108_864])(
   },
 )
 
-/** A line to `port` that carries one direction only as the test lets it, once it is `slow`. */
+/** A TCP proxy to `port`. Once `slow` is set, it forwards data in `direction` only when the test calls `carry`. */
 async function lineTo(port: number, direction: 'there' | 'back') {
   const waiting: Buffer[] = []
   let sender: Socket | undefined
@@ -91,7 +91,7 @@ async function lineTo(port: number, direction: 'there' | 'back') {
   const line = {
     port: 0,
     slow: false,
-    /** Carries at most so many bytes. */
+    /** Forwards at most `bytesMax` bytes. */
     carry(bytesMax: number): void {
       for (let left = bytesMax; left > 0 && waiting.length > 0;) {
         const next = waiting.shift()!
@@ -111,7 +111,7 @@ async function lineTo(port: number, direction: 'there' | 'back') {
     from.on('data', (chunk) => {
       if (!line.slow) return void to.write(chunk)
       waiting.push(chunk)
-      // The sender has to wait too, and not only what it has sent.
+      // Apply backpressure to the sender instead of only buffering its data.
       from.pause()
     })
     to.on('data', (chunk) => void from.write(chunk))
@@ -126,18 +126,18 @@ async function lineTo(port: number, direction: 'there' | 'back') {
   return line
 }
 
-describe('over a line of 1 Mbit/s a message of 8 MB', () => {
+describe('over a 1 Mbit/s link, an 8 MB message', () => {
   const message = new Uint8Array(8_000_000)
   afterEach(closeHosts)
 
-  /** Lets the line carry three seconds' worth a round; returns whether the message came. */
+  /** Forwards three seconds of traffic per round, and returns whether the message arrived. */
   const carried = async (
     line: Awaited<ReturnType<typeof lineTo>>,
     clock: ManualClock,
     { frames }: { readonly frames: readonly Uint8Array[] },
   ): Promise<boolean> => {
     for (let round = 0; round < 60 && frames.length === 0; round++) {
-      // Sockets do what they can; no time passes on the clock meanwhile.
+      // Let the sockets run while the manual clock stands still.
       for (let turn = 0; turn < 300; turn++) {
         line.carry(1_250)
         await new Promise<void>((done) => setImmediate(done))
@@ -147,7 +147,7 @@ describe('over a line of 1 Mbit/s a message of 8 MB', () => {
     return frames.length === 1
   }
 
-  test('reaches a host, and its connection stays', async () => {
+  test('reaches a host without a disconnect', async () => {
     const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } })
     const line = await lineTo(b.transport.port!, 'there')
@@ -162,7 +162,7 @@ describe('over a line of 1 Mbit/s a message of 8 MB', () => {
     await line.close()
   })
 
-  test('reaches a client, and its connection stays', async () => {
+  test('reaches a client without a disconnect', async () => {
     const clock = new ManualClock(setImmediate)
     const server = new Caller()
     const listener = webSocketListener({
@@ -187,10 +187,10 @@ describe('over a line of 1 Mbit/s a message of 8 MB', () => {
   })
 })
 
-describe('over a line of 230 kbit/s the connection to a host stays', () => {
+describe('over a 230 kbit/s link, the connection to a host stays open', () => {
   afterEach(closeHosts)
 
-  /** Sends the frames, lets the line carry half a minute's worth, and returns the sender's events. */
+  /** Sends the frames, forwards 30 seconds of traffic, and returns the sender's events. */
   const eventsOf = async (frames: Uint8Array[], receiverChecks: boolean): Promise<string[]> => {
     const clock = new ManualClock(setImmediate)
     const limits = { ...defaultLimits, frameBytesMax: 33_554_432 }
@@ -216,24 +216,24 @@ describe('over a line of 230 kbit/s the connection to a host stays', () => {
     return events
   }
 
-  test('with messages a little below the distance of pings, which alone are answered', async () => {
+  test('with messages just below the ping spacing and no unsolicited pongs', async () => {
     const frames = Array.from({ length: 8 }, () => new Uint8Array(250_000))
     expect(await eventsOf(frames, false)).toEqual(['b reachable'])
   })
 
-  test('with a message whose pieces take longer than three checks', async () => {
+  test('with a message whose fragments each take longer than three checks', async () => {
     expect(await eventsOf([new Uint8Array(30_000_000)], true)).toEqual(['b reachable'])
   })
 })
 
 describe.each(['there', 'back'] as const)('while a large frame waits on the way %s', (slow) => {
   const large = new Uint8Array(16_000_000)
-  // Their pings are more than the 60 for which `ws` lets answers wait.
+  // These frames cause more pings than the 60 pending pongs that `ws` allows.
   const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
   const signal = AbortSignal.abort()
   afterEach(closeHosts)
 
-  test('a host receives any amount, and the frame arrives', async () => {
+  test('the sending host keeps receiving frames, and the large frame arrives', async () => {
     const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } }, { clock })
     const line = await lineTo(b.transport.port!, slow)
@@ -254,7 +254,7 @@ describe.each(['there', 'back'] as const)('while a large frame waits on the way 
     await line.close()
   })
 
-  test('an end of a client connection receives any amount, and the frame arrives', async () => {
+  test('the sending end of a client connection keeps receiving frames, and the large frame arrives', async () => {
     const clock = new ManualClock(setImmediate)
     const [server, client] = [new Caller(), new Caller()]
     const queueBytesMax = 32_000_000

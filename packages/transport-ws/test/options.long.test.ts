@@ -48,7 +48,7 @@ async function listen(options: WebSocketListenerOptions = {}, limits = resolveLi
   return { listener, clock, log, caller, url: `ws://127.0.0.1:${listener.port}` }
 }
 
-/** Moves a clock to just before a time and then to it; returns what was seen at both. */
+/** Advances the clock by `ms`, and returns the results of `look` one millisecond before and at that time. */
 function around<T>(clock: ManualClock, ms: number, look: () => T): [T, T] {
   clock.advance(ms - 1)
   const before = look()
@@ -65,7 +65,7 @@ describe('invalid options', () => {
       [0, -1, Number.NaN, Number.POSITIVE_INFINITY].map((value) => ({ [name]: value })),
     )
 
-  test('within listen are refused: a misspelt port is not left to the system', () => {
+  test('within listen are refused, so that a misspelt port does not select a random port', () => {
     const misspelt = { host: '127.0.0.1', prot: 0 }
     expect(() => webSockets({ listen: misspelt })).toThrow(invalid)
     const address = { address: '127.0.0.1', family: 'IPv4', port: 0 }
@@ -87,7 +87,7 @@ describe('invalid options', () => {
   })
 
   test.each([...limits, ...times, ...sizes, 'waitingBytesMax', 'unknown'])(
-    'of a listener are refused before a client comes: %s',
+    'of a listener are refused before a client connects: %s',
     async (name) => {
       await expect(listen({ [name]: 0 })).rejects.toEqual(invalid)
     },
@@ -97,7 +97,7 @@ describe('invalid options', () => {
     await expect(listen({ port })).rejects.toEqual(invalid)
   })
 
-  test('include a text that is no port, as from the environment', async () => {
+  test('include a string that is not a valid port', async () => {
     await expect(host('a', { listen: '70000' as never })).rejects.toEqual(invalid)
     await host('a', { listen: '0' as never })
   })
@@ -119,18 +119,18 @@ describe('invalid options', () => {
     ['ws://127.0.0.1', {}],
     ['http://127.0.0.1', undefined],
     ['nonsense', undefined],
-  ])('include the address %s with tls %j, also of a later peer', (url, tls) => {
+  ])('include the address %s with tls %j, in peers and in setPeer', (url, tls) => {
     expect(() => webSockets({ tls, peers: { b: url } })).toThrow(invalid)
     expect(() => webSockets({ tls }).setPeer('b', url)).toThrow(invalid)
   })
 
-  test('include names of peers', () => {
+  test('include invalid peer names', () => {
     const refused = expect.objectContaining({ code: 'INVALID_ARGUMENT' }) as Error
     expect(() => webSockets({ peers: { 'a/b': '' } })).toThrow(refused)
     expect(() => webSockets().setPeer('a/b', '')).toThrow(refused)
   })
 
-  test('include secrets under 16 bytes, a fifth one, and one that a reload would add', () => {
+  test('include a secret under 16 bytes, a fifth secret, and enabling secrets by a reload', () => {
     const secrets = ['1', '2', '3', '4', '5'].map((digit) => digit.repeat(16))
     const authenticated = (secret: WebSocketsOptions['secret']): boolean =>
       webSockets({ secret }).supports.authenticated
@@ -146,7 +146,7 @@ describe('invalid options', () => {
     expect(() => webSockets().reload({ secret: secrets[0] })).toThrow(invalid)
   })
 
-  test('include a number as a secret, as a parser of settings makes it from digits', () => {
+  test('include a number as a secret, which a configuration parser may produce from digits', () => {
     expect(() => webSockets({ secret: 123_456 as never })).toThrow(invalid)
   })
 })
@@ -163,7 +163,7 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     return { part: transport, clock, log }
   }
 
-  test('is on the loopback, unless another address is named', async () => {
+  test('binds to loopback unless another address is given', async () => {
     const listened = vi.spyOn(TcpServer.prototype, 'listen')
     await open({})
     await open({ host: 'localhost' })
@@ -173,7 +173,7 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     ])
   })
 
-  test('answers on its path only, and leaves a joined server to its owner', async () => {
+  test('accepts upgrades only on its path, and leaves a joined server open on close', async () => {
     const { server } = await serve()
     const { part } = await open({ server, path: '/peers' })
     const statuses = []
@@ -193,19 +193,22 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     [{}, false, of === 'transport' ? 256 : 10_000],
     [{ connectionsPerAddressMax: 2 }, true, 2],
     [{ connectionsMax: 3 }, false, 3],
-  ])('with %j, of one address %s, admits %i', async (options, isOneAddress, expected) => {
-    const server = createServer()
-    const { log } = await open({ server }, options)
-    let arrived = 0
-    while (log.lines.length === 0 && arrived <= expected) {
-      // A socket that is connected to nothing, and stays open whatever it is answered.
-      const socket = Object.assign(new Socket(), { end() {} })
-      arrived++
-      Object.defineProperty(socket, 'remoteAddress', { value: isOneAddress ? '' : `${arrived}` })
-      server.emit('upgrade', { url: '/', headers: {}, socket }, socket, Buffer.alloc(0))
-    }
-    expect([arrived - 1, log.lines.length]).toEqual([expected, 1])
-  })
+  ])(
+    'with %j (single client address: %s) admits %i connections',
+    async (options, isOneAddress, expected) => {
+      const server = createServer()
+      const { log } = await open({ server }, options)
+      let arrived = 0
+      while (log.lines.length === 0 && arrived <= expected) {
+        // An unconnected socket that stays open regardless of the response.
+        const socket = Object.assign(new Socket(), { end() {} })
+        arrived++
+        Object.defineProperty(socket, 'remoteAddress', { value: isOneAddress ? '' : `${arrived}` })
+        server.emit('upgrade', { url: '/', headers: {}, socket }, socket, Buffer.alloc(0))
+      }
+      expect([arrived - 1, log.lines.length]).toEqual([expected, 1])
+    },
+  )
 
   test.each([
     [undefined, 5_000],
@@ -218,7 +221,7 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     await closed
   })
 
-  test('is given back with a socket that has sent nothing, and opened only once', async () => {
+  test('cannot be opened twice, and is released on close even if a silent socket is connected', async () => {
     const { part, clock } = await open({})
     await expect(part.start(context('a'), new Inbox() as never)).rejects.toThrow(TypeError)
     const { closed } = await raw(part.port!)
@@ -238,7 +241,7 @@ describe('a transport', () => {
     const a = await host('a', { peers: { b: b.url }, checkIntervalMs }, { clock })
     clock.advance(0)
     await a.inbox.until('b reachable')
-    // The first check finds the bytes of the handshake; no answer arrives while the clock is moved.
+    // The first check sees the handshake's bytes. The next three fail, since no pong can arrive while the clock advances.
     expect(around(clock, 4 * ms, () => a.inbox.lines.at(-1))).toEqual([
       'b reachable',
       'b unreachable',
@@ -263,7 +266,7 @@ describe('a transport', () => {
     expect(timers.mock.calls.map(([ms]) => ms)).toEqual(expected.flatMap((ms) => [77, ms]))
   })
 
-  test('takes peers before its start, ignores itself, and dials a changed address', async () => {
+  test('accepts setPeer before start, ignores its own name, and dials a changed address', async () => {
     const [b, c] = [await host('b', { peers: { a: '' } }), await host('c', { peers: { a: '' } })]
     const clock = new ManualClock(setImmediate)
     const a = webSockets({ peers: { a: b.url, removed: b.url, c: '' } })
@@ -273,7 +276,7 @@ describe('a transport', () => {
     const inbox = new Inbox()
     await a.start(context('a', { clock }), inbox)
     a.setPeer('a', b.url)
-    // The checks, and the dial of b.
+    // Two timers are pending: the liveness check and the dial of b.
     expect([clock.pending, a.port]).toEqual([2, undefined])
     clock.advance(0)
     await inbox.until('b reachable')
@@ -284,7 +287,7 @@ describe('a transport', () => {
     expect(inbox.lines).toEqual(['b reachable', 'c reachable'])
   })
 
-  test('measures bytes, connections, dropped frames and what it refuses', async () => {
+  test('records metrics for bytes, connections, dropped frames and refusals', async () => {
     const values: Record<string, number> = {}
     const short = (name: string): string => name.replace('quorate_transport_', '')
     const metrics: Metrics = {
@@ -330,7 +333,7 @@ describe('a transport', () => {
     expect([b.log.lines[0], b.inbox.lines]).toEqual([expect.stringContaining('no certificate'), []])
   })
 
-  test('keeps its secret where the certificates of the same reload are unusable', async () => {
+  test('keeps its secret if a reload with a new secret has unusable certificates', async () => {
     const ca = await authority('ours')
     const tlsOf = async (id: string) => ({
       ca: ca.cert,
@@ -360,7 +363,7 @@ describe('a listener', () => {
   test.each([
     [{}, 8_192],
     [{ frameBytesMax: 100 }, 100],
-  ])('with %j takes frames of %i bytes, and no larger ones', async (options, size) => {
+  ])('with %j accepts frames of %i bytes, and no larger ones', async (options, size) => {
     const limits = resolveLimits({ frameBytesMax: 8_192, commandBytesMax: 1, messageBytesMax: 1 })
     const { url, caller } = await listen(options, limits)
     const connection = await webSocketDialer().dial(url, new Caller())
@@ -380,21 +383,24 @@ describe('a listener', () => {
     [{ origins: ['https://app.test'], hosts: [undefined as never] }, '127.0.0.1', '101'],
     [{ origins: 'https://app.test' as never }, '127.0.0.1', '101'],
     [{ origins: 'https://app.testing' as never }, '127.0.0.1', '403'],
-  ])('with %j answers a page under the name %s with %s', async (options, Host, status) => {
-    const { listener } = await listen(options)
-    const { socket, received } = await raw(listener.port!)
-    socket.write(upgradeRequest({ Origin: 'https://app.test', Host }))
-    await once(socket, 'data')
-    expect(received().split(' ')[1]).toBe(status)
-  })
+  ])(
+    'with %j answers a browser request for the host %s with status %s',
+    async (options, Host, status) => {
+      const { listener } = await listen(options)
+      const { socket, received } = await raw(listener.port!)
+      socket.write(upgradeRequest({ Origin: 'https://app.test', Host }))
+      await once(socket, 'data')
+      expect(received().split(' ')[1]).toBe(status)
+    },
+  )
 
-  test('holds 256 MiB for its clients by default', async () => {
+  test('buffers up to 256 MiB for its clients by default', async () => {
     const { listener, caller } = await listen({ queueBytesMax: 1e9 })
     const { socket } = await upgraded(listener.port!)
     socket.pause()
     const mebibyte = new Uint8Array(1_048_576)
     const ends = []
-    // The system takes a few of them.
+    // The operating system's buffers absorb a few of these frames.
     for (const frames of [255, 45]) {
       for (let sent = 0; sent < frames; sent++) caller.connection!.send(mebibyte)
       await new Promise((resolve) => setImmediate(resolve))
@@ -404,7 +410,7 @@ describe('a listener', () => {
     socket.destroy()
   })
 
-  test('that is closed while its port is being bound gives the port back', async () => {
+  test('releases its port if it is closed while binding', async () => {
     const listener = webSocketListener()
     const starting = listener.start(context('a'), () => new Caller())
     await Promise.all([
@@ -414,7 +420,7 @@ describe('a listener', () => {
     expect([listener.status, listener.port]).toEqual(['closed', undefined])
   })
 
-  test('waits a second for the goodbye of a client, or until its signal is aborted', async () => {
+  test('waits one second for a client’s close frame, or until its signal is aborted', async () => {
     for (const ends of ['time', 'signal']) {
       const { listener, clock } = await listen()
       await upgraded(listener.port!)
@@ -430,7 +436,7 @@ describe('a listener', () => {
     }
   })
 
-  test('shows new clients the certificate of its last reload, and keeps the others', async () => {
+  test('presents a reloaded certificate to new clients, and keeps existing connections', async () => {
     const [first, second] = [await authority('first'), await authority('second')]
     const { listener, caller } = await listen({ tls: await first.issue({ dns: 'localhost' }) })
     const url = `wss://127.0.0.1:${listener.port}`
@@ -512,7 +518,7 @@ describe.each([
     expect(caller.lines).toEqual([expect.stringContaining(reason)])
   })
 
-  test('leaves neither a listener nor a deadline once it is connected', async () => {
+  test('leaves no abort listener or connection timeout once it is connected', async () => {
     const { url, caller } = await listen()
     const clock = new ManualClock(setImmediate)
     const { signal } = new AbortController()
@@ -559,7 +565,7 @@ describe('a dialer', () => {
     await expect(webSocketDialer().dial(url, new Caller())).rejects.toMatchObject({ code })
   })
 
-  test('for browsers needs the WebSocket of its platform', async () => {
+  test('for browsers fails with NOT_SUPPORTED if the platform has no WebSocket', async () => {
     vi.stubGlobal('WebSocket', undefined)
     await expect(browserDialer().dial('ws://127.0.0.1', new Caller())).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',

@@ -1,4 +1,4 @@
-// How the transport words a missing connection.
+// The messages that explain why there is no connection to a peer.
 import { describe, expect, test } from 'vitest'
 import { dialFailure, loopbackHint } from '../src/peer-causes.ts'
 

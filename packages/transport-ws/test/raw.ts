@@ -1,7 +1,7 @@
-// Sockets that speak WebSocket by hand, with every mistake that a library would not let one make.
+// Raw sockets that write WebSocket frames directly, so that tests can send input that a library would refuse to send.
 import { connect, type Socket } from 'node:net'
 
-/** A TCP connection, its bytes so far, and its end. */
+/** A TCP connection, the bytes received so far, and a promise that resolves when it closes. */
 export interface RawSocket {
   readonly socket: Socket
   readonly received: () => string
@@ -10,7 +10,7 @@ export interface RawSocket {
 
 /** Connects; `to` is a port, or the path of a socket. */
 export async function raw(to: number | string, localPort?: number): Promise<RawSocket> {
-  // With an address the socket is bound, also to port 0, and other connections do not share its port.
+  // `localAddress` makes Node bind the socket even for port 0, so that other connections do not share its port.
   const here = localPort === undefined ? {} : { localAddress: '127.0.0.1', localPort }
   const socket = connect(
     typeof to === 'string' ? { path: to } : { port: to, host: '127.0.0.1', ...here },
@@ -49,7 +49,7 @@ export async function upgraded(to: number | string): Promise<RawSocket> {
   return each
 }
 
-/** What a frame says of itself; the payload's length may be a lie. */
+/** The header fields of a frame. `length` may differ from the real payload length. */
 export interface FrameOptions {
   readonly opcode?: number
   readonly fin?: boolean

@@ -1,5 +1,4 @@
-// What the tests of this package share: contexts, inboxes that can be waited for, and hosts that
-// know each other's ports.
+// Shared test helpers: contexts, inboxes that tests can wait on, and clusters of hosts.
 import {
   createRandom,
   defaultLimits,
@@ -60,7 +59,7 @@ export class Inbox extends Log implements TransportHandlers {
   onPeer = (peer: string, state: string): void => this.add(`${peer} ${state}`)
 }
 
-/** A client's or a listener's end that writes down what it is told. */
+/** Handlers for either end of a client connection that record its frames and its close reason. */
 export class Caller extends Log implements ConnectionHandlers {
   readonly frames: Uint8Array[] = []
   connection: Connection | undefined

@@ -1,4 +1,4 @@
-// The queue of one connection by itself: its bound, its two lanes, and what it takes at a time.
+// The send queue in isolation: its size limit, its two lanes, and how it batches frames into messages.
 import { describe, expect, test } from 'vitest'
 import { readFrames } from '../src/batch.ts'
 import { SendQueue } from '../src/send-queue.ts'
@@ -17,13 +17,13 @@ describe('a queue of 10,000 bytes', () => {
     expect(queue.offer(new Uint8Array(9_000), 'fast')).toBe(true)
   })
 
-  test('takes one frame of any size where it is empty', () => {
+  test('accepts one frame of any size when it is empty', () => {
     const queue = new SendQueue(10_000)
     expect(queue.offer(new Uint8Array(50_000), 'fast')).toBe(true)
     expect(queue.offer(new Uint8Array(0), 'fast')).toBe(false)
   })
 
-  test('writes over all the memory that it is given for a message', () => {
+  test('overwrites all of a message’s uninitialised memory except the reserved bytes', () => {
     const filled = (bytes: number): Uint8Array<ArrayBuffer> => new Uint8Array(bytes).fill(255)
     const queue = new SendQueue(10_000, filled)
     for (const bytes of [0, 1, 127, 128, 3_000]) queue.offer(new Uint8Array(bytes), 'fast')
@@ -34,7 +34,7 @@ describe('a queue of 10,000 bytes', () => {
     expect([...message.subarray(0, 2), ...message.subarray(-3)]).toEqual([255, 255, 255, 255, 255])
   })
 
-  test('counts empty frames too', () => {
+  test('counts empty frames towards its limit', () => {
     const queue = new SendQueue(10_000)
     let taken = 0
     while (queue.offer(new Uint8Array(0), 'fast')) taken++
@@ -42,7 +42,7 @@ describe('a queue of 10,000 bytes', () => {
     expect(taken).toBeGreaterThan(100)
   })
 
-  test('keeps half of its room from the bulk lane', () => {
+  test('limits the bulk lane to half of its capacity', () => {
     const queue = new SendQueue(10_000)
     let bulk = 0
     while (queue.offer(new Uint8Array(1_000), 'bulk')) bulk++
@@ -52,21 +52,21 @@ describe('a queue of 10,000 bytes', () => {
   })
 })
 
-test('a message holds fast frames up to its size, or one bulk frame, between two margins', () => {
+test('a message holds fast frames up to the target size, or one bulk frame, plus the reserved bytes', () => {
   const queue = new SendQueue(1_000_000)
   for (let count = 0; count < 10; count++) queue.offer(new Uint8Array(100), 'fast')
   for (let count = 0; count < 2; count++) queue.offer(new Uint8Array(300), 'bulk')
   const first = queue.take('fast', 505, 3, 4)
   expect(first.length).toBe(3 + 5 * 101 + 4)
   expect(frames(first, 3, 4)).toEqual([100, 100, 100, 100, 100])
-  // A frame over the size travels alone.
+  // A frame larger than the target size gets its own message.
   expect(frames(queue.take('fast', 50, 0, 0))).toEqual([100])
   expect(frames(queue.take('bulk', 100_000, 0, 0))).toEqual([300])
   expect(frames(queue.take('fast', 100_000, 0, 0))).toEqual([100, 100, 100, 100])
   expect([queue.waits('fast'), queue.waits('bulk'), queue.bytes]).toEqual([false, true, 300])
 })
 
-test('order holds over many more frames than it compacts at', () => {
+test('frames stay in order when the queue is compacted', () => {
   const queue = new SendQueue(100_000_000)
   let next = 0
   let seen = 0

@@ -1,5 +1,5 @@
-// Hosts and clients that come and go, over and over: afterwards no socket, timer or listener is
-// left, and the heap is where it was. QUORATE_SOAK_ROUNDS makes it longer.
+// Starts and stops hosts and clients repeatedly, and checks that no socket, timer, listener or heap memory leaks.
+// QUORATE_SOAK_ROUNDS sets the number of rounds.
 import { getEventListeners } from 'node:events'
 import { createServer } from 'node:http'
 import { setFlagsFromString } from 'node:v8'
@@ -14,12 +14,12 @@ const ROUNDS = Number(process.env['QUORATE_SOAK_ROUNDS'] ?? 30)
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
 
-/** What the process still waits for, of the kinds that a transport makes. */
+/** The process's active handles, of the kinds that a transport creates. */
 function handles(): string[] {
   return process.getActiveResourcesInfo().filter((kind) => /TCP|TLS|Timeout|Immediate/.test(kind))
 }
 
-/** What there is more of than before, once the turns are over in which handles close. */
+/** Waits for closing handles to go away, and returns those that remain in excess of `before`. */
 async function leftOver(before: readonly string[]): Promise<string[]> {
   const more = (): string[] => {
     const rest = [...before]
@@ -36,7 +36,7 @@ async function leftOver(before: readonly string[]): Promise<string[]> {
   return more()
 }
 
-/** The platform's clock, with an account of its timers. */
+/** The system clock, with a count of its pending timers. */
 function countingClock(): Clock & { readonly timers: () => number } {
   const system = systemClock()
   const set = new Set<Timer>()
@@ -77,7 +77,7 @@ async function life(round: number, clock: Clock): Promise<void> {
     one!.transport.send(other!.id, bytes('last'))
     await other!.inbox.until(`${one!.id}:last`)
   }
-  // One goes in the middle of everything and comes back as another process would.
+  // Restart one host on the same port while the others keep running.
   const port = c!.transport.port!
   await c!.transport.close()
   const again = await host('c', { listen: port, secret, peers: { a: a!.url } }, { clock })
@@ -103,7 +103,7 @@ async function visit(clock: Clock): Promise<void> {
   await listener.close()
 }
 
-test('hosts and clients come and go without a trace', async () => {
+test('repeatedly starting and stopping hosts and clients leaks no handles, timers or memory', async () => {
   const clock = countingClock()
   const before = handles()
   const heaps: number[] = []
@@ -115,12 +115,12 @@ test('hosts and clients come and go without a trace', async () => {
   }
   expect(await leftOver(before)).toEqual([])
   expect(clock.timers()).toBe(0)
-  // From a third of the way, when everything has been compiled and cached, to the end.
+  // Skip the first third of the rounds, in which code is still being compiled and cached.
   const grown = heaps.at(-1)! - heaps[Math.floor(ROUNDS / 3)]!
   expect(grown).toBeLessThan(2 * 1_048_576)
 })
 
-test('a server that was joined is left as it was', async () => {
+test('closing removes all listeners from a joined server, and leaves the server listening', async () => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const listeners = (): number[] =>
@@ -140,12 +140,12 @@ test('a server that was joined is left as it was', async () => {
   await new Promise<void>((resolve) => server.close(() => resolve()))
 })
 
-test('close in the middle of everything settles, and leaves nothing', async () => {
+test('close at a random point during connection setup resolves and leaks no handles', async () => {
   const random = createRandom(Number(process.env['QUORATE_SEED'] ?? 11))
   const before = handles()
   for (let round = 0; round < 25; round++) {
     const hosts = await cluster(['a', 'b', 'c'])
-    // Between no turn at all and enough for some handshakes.
+    // Wait a random number of event loop turns, from none to enough for some handshakes.
     for (let turn = random.below(40); turn > 0; turn--) {
       await new Promise<void>((resolve) => setImmediate(resolve))
     }

@@ -1,5 +1,5 @@
-// What strangers may do to a port: too many, too slow, too much, from the wrong page, or not in
-// WebSocket at all. Each is cut off, and all other connections go on.
+// Misbehaving clients and peers: too many connections, slow or oversized requests, disallowed origins, and invalid WebSocket
+// traffic. Each offender is disconnected, and other connections are unaffected.
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { AddressInfo, Socket } from 'node:net'
 import { createServer, type Server } from 'node:http'
@@ -18,7 +18,7 @@ import {
 import { frame, raw, upgraded, upgradeRequest, type RawSocket } from './raw.ts'
 import { bytes, Caller, closeHosts, context, host, Log, loggerTo } from './rig.ts'
 
-/** The length of a frame of 1,000,000 bytes, as a batch has it before the frame. */
+/** The varint length prefix of a frame of 1,000,000 bytes. */
 const BATCH_OF_ONE = Uint8Array.of(0xc0, 0x84, 0x3d)
 
 const mentions =
@@ -30,7 +30,7 @@ let listener: WebSocketListener
 let clock: ManualClock
 let log: Log
 let callers: Caller[]
-/** Servers that a test had something join; closed after it. */
+/** Servers that a listener or transport has joined. They are closed after each test. */
 const servers: Server[] = []
 
 async function listening(): Promise<Server> {
@@ -54,14 +54,14 @@ async function listen(options: WebSocketListenerOptions = {}): Promise<number> {
   return listener.port!
 }
 
-/** Raw sockets answer no goodbye: the time for one has to pass. */
+/** Closes the listener. Raw sockets do not answer a close frame, so the clock is advanced past the close timeout. */
 async function closeListener(): Promise<void> {
   const closing = listener?.close()
   clock?.advance(1_000)
   await closing
 }
 
-/** That the listener still serves: a client comes, speaks and is heard. */
+/** Checks that the listener still accepts a client and receives its frame. */
 async function stillServes(port: number): Promise<void> {
   const connection = await webSocketDialer().dial(`ws://127.0.0.1:${port}`, new Caller())
   connection.send(bytes('still there?'))
@@ -76,8 +76,8 @@ afterEach(async () => {
   for (const server of servers.splice(0)) await new Promise((resolve) => server.close(resolve))
 })
 
-describe('too many:', () => {
-  test('connections over the total are closed, and a place that is free again is given', async () => {
+describe('connection limits:', () => {
+  test('connections above the total limit are closed, and a freed slot is reused', async () => {
     const port = await listen({ connectionsMax: 3 })
     const all = [await upgraded(port), await upgraded(port), await upgraded(port)]
     const fourth = await raw(port)
@@ -89,7 +89,7 @@ describe('too many:', () => {
     await stillServes(port)
   })
 
-  test('connections of one address over its share are closed', async () => {
+  test('connections above the per-address limit are closed', async () => {
     const port = await listen({ connectionsPerAddressMax: 2 })
     await upgraded(port)
     await raw(port)
@@ -100,7 +100,7 @@ describe('too many:', () => {
     expect(callers).toHaveLength(1)
   })
 
-  test('the cap holds on a server that was joined', async () => {
+  test('the limit applies on a joined server', async () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, connectionsMax: 1 })
@@ -111,7 +111,7 @@ describe('too many:', () => {
     expect(second.received()).toMatch(/^HTTP\/1\.1 503 /)
   })
 
-  test('it holds where no client has an address: behind a proxy, on a socket of the file system', async () => {
+  test('the limit applies on a Unix socket, where clients have no address', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-'))
     const path = join(directory, 'socket')
     const server = createServer()
@@ -136,12 +136,12 @@ describe('too many:', () => {
   })
 })
 
-describe('too slow:', () => {
+describe('timeouts:', () => {
   test.each([
-    ['says nothing', ''],
+    ['sends nothing', ''],
     ['sends half a header', 'GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Slow: '],
     [
-      'asks for a page with a body that never comes',
+      'sends a request whose body never completes',
       'POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 10\r\n\r\n1',
     ],
   ])('a socket that %s is closed after the deadline', async (_name, text) => {
@@ -156,14 +156,14 @@ describe('too slow:', () => {
     await stillServes(port)
   })
 
-  describe('a client that is back from the same port before the end of its last socket was reported', () => {
+  describe('a client that reconnects from the same port before its previous socket is reported closed', () => {
     const back = async (): Promise<RawSocket> => {
       const port = await listen()
       const timers = clock.pending
       const first = await raw(port, 0)
       await clock.until(timers + 1)
       const { localPort } = first.socket
-      // Both before this process looks at its sockets again: the end of the first is told last.
+      // Reset and reconnect before the event loop polls again, so that the server sees the first socket close last.
       first.socket.resetAndDestroy()
       const second = await raw(port, localPort)
       await first.closed
@@ -204,7 +204,7 @@ describe('too slow:', () => {
     expect(callers).toHaveLength(0)
   })
 
-  test('a peer that upgrades and never greets is cut off, and the reason is logged', async () => {
+  test('a peer that upgrades but sends no hello is disconnected, and the reason is logged', async () => {
     const manual = new ManualClock(setImmediate)
     const a = await host('a', {}, { clock: manual })
     const timers = manual.pending
@@ -216,13 +216,13 @@ describe('too slow:', () => {
     expect(a.inbox.lines).toEqual([])
   })
 
-  test('a client that does not read costs its queue and no more, then its connection', async () => {
+  test('a client that does not read fills only its own queue, and is then disconnected', async () => {
     const port = await listen({ queueBytesMax: 1_000_000 })
     const reader = await upgraded(port)
     reader.socket.pause()
     const caller = callers[0]!
     let queuedBytes = 0
-    // Until the buffers of the system are full, and then the queue.
+    // Send until the operating system's buffers and then the queue are full.
     for (let full = 0; full < 20;) {
       const outcome = caller.connection!.send(new Uint8Array(50_000))
       if (outcome === 'queued') queuedBytes += 50_000
@@ -234,7 +234,7 @@ describe('too slow:', () => {
     await webSocketDialer().dial(`ws://127.0.0.1:${port}`, other)
     callers[1]!.connection!.send(bytes('others go on'))
     await other.until('others go on')
-    // It speaks all the while: only that it does not read is held against it.
+    // The client keeps sending, so it can only be disconnected for not reading.
     for (let check = 0; check < 4; check++) {
       reader.socket.write(frame(Uint8Array.of(1, 48 + check)))
       await caller.until(`${check}`)
@@ -245,16 +245,16 @@ describe('too slow:', () => {
     reader.socket.destroy()
   })
 
-  test('a client that vanished without a word is noticed', async () => {
+  test('a client that stops responding is disconnected', async () => {
     const port = await listen()
-    // Reads, but answers no ping: what a machine that lost its power looks like.
+    // This client answers no pings, like a machine that has lost power.
     await upgraded(port)
     for (let check = 0; check < 4; check++) clock.advance(10_000)
     await callers[0]!.until('closed: the other side does not respond')
     expect(callers[0]!.lines).toHaveLength(1)
   })
 
-  test('the side that closes is notified at once, also where the other side never answers', async () => {
+  test('the closing side is notified immediately, even if the other side never responds', async () => {
     const port = await listen()
     await upgraded(port)
     callers[0]!.connection!.close('enough')
@@ -262,19 +262,19 @@ describe('too slow:', () => {
     expect(callers[0]!.lines).toEqual(['closed: enough'])
   })
 
-  test('a client that answers pings stays', async () => {
+  test('a client that answers pings stays connected', async () => {
     const port = await listen()
     const ws = new WebSocket(`ws://127.0.0.1:${port}`)
     await new Promise<void>((resolve) => ws.once('open', () => resolve()))
     let pings = 0
     ws.on('ping', () => pings++)
-    // The first check hears the upgrade, and every second one a pong: nothing else is said.
+    // The first check sees the upgrade request, and every second check sees a pong. The client sends nothing else.
     for (let check = 0; check < 9; check++) {
       clock.advance(10_000)
       while (pings < Math.ceil(check / 2)) {
         await new Promise<void>((resolve) => ws.once('ping', () => resolve()))
       }
-      // Another client's whole visit: by then the pong has arrived.
+      // Serve another client to give the pong time to arrive.
       await stillServes(port)
     }
     expect(callers[0]!.lines).toEqual([])
@@ -282,8 +282,8 @@ describe('too slow:', () => {
   })
 })
 
-describe('too much:', () => {
-  test('more bytes than a handshake has are not waited for', async () => {
+describe('size limits:', () => {
+  test('a peer that sends an oversized handshake message is disconnected', async () => {
     const a = await host('a')
     const greedy = await upgraded(a.transport.port!)
     greedy.socket.write(frame(new Uint8Array(60_000)))
@@ -292,11 +292,11 @@ describe('too much:', () => {
     expect(a.inbox.lines).toEqual([])
   })
 
-  describe('clients that together hold too much:', () => {
+  describe('clients that together exceed waitingBytesMax:', () => {
     const closed = (): string[] =>
       callers.flatMap(({ lines }) => lines.filter((line) => line.startsWith('closed')))
 
-    test('of those that begin messages and never end them, the one with most goes', async () => {
+    test('the client with the largest incomplete message is disconnected', async () => {
       const port = await listen({ waitingBytesMax: 1_500_000 })
       const sizes = [400_000, 900_000, 400_000]
       for (const size of sizes) {
@@ -308,7 +308,7 @@ describe('too much:', () => {
       expect([callers[0]!.lines, callers[2]!.lines]).toEqual([[], []])
     })
 
-    test('a message in tiny chunks counts as what they take in memory', async () => {
+    test('a message in tiny chunks is charged for the memory overhead of each chunk', async () => {
       const port = await listen({ waitingBytesMax: 1_500_000 })
       const each = await upgraded(port)
       each.socket.setNoDelay(true)
@@ -320,14 +320,14 @@ describe('too much:', () => {
       expect(closed()).toEqual(['closed: client buffers are full, and this client is the slowest'])
     })
 
-    test('answers that are not read count too, and whole messages do not', async () => {
+    test('unread responses count towards the limit, and complete incoming messages do not', async () => {
       const port = await listen({ waitingBytesMax: 20_000_000 })
       const busy = await upgraded(port)
       for (let count = 0; count < 25; count++) {
         busy.socket.write(frame(Buffer.concat([BATCH_OF_ONE, new Uint8Array(1_000_000)])))
         await callers[0]!.until((lines) => lines.length > count)
       }
-      // Bytes that the system takes for a socket do not count: enough of them end in the process.
+      // Bytes in the operating system's buffers do not count, so send enough to back up into this process.
       for (let count = 0; count < 8; count++) (await upgraded(port)).socket.pause()
       const stuck = callers.slice(1)
       for (let round = 0; round < 120 && closed().length === 0; round++) {
@@ -353,9 +353,9 @@ describe('too much:', () => {
       return { ...peer, ofHost: () => ofHost! }
     }
 
-    test('may not send more than a handshake has', async () => {
+    test('is disconnected when it exceeds the handshake byte limit', async () => {
       const peer = await refused(new ManualClock(setImmediate))
-      // A message that never ends: what has come of it would be kept until it does.
+      // Start a message that never completes. Without the limit, its bytes would stay buffered.
       peer.socket.write(frame('', { length: 8_000_000 }))
       for (let sent = 0; sent < 70 && !peer.socket.destroyed; sent++) {
         const written = new Promise<void>((resolve) =>
@@ -367,7 +367,7 @@ describe('too much:', () => {
       expect(peer.ofHost().bytesRead).toBeLessThan(200_000)
     })
 
-    test('may not stay longer than a handshake takes', async () => {
+    test('is disconnected at the handshake timeout', async () => {
       const manual = new ManualClock(setImmediate)
       const peer = await refused(manual)
       expect(peer.socket.destroyed).toBe(false)
@@ -386,17 +386,20 @@ describe('too much:', () => {
   })
 })
 
-describe('not a WebSocket, or not a good one:', () => {
+describe('invalid or unusual WebSocket traffic:', () => {
   const cases: [string, Buffer | (() => Buffer)][] = [
     ['a text message', frame('hello', { opcode: 1 })],
     ['invalid UTF-8 in a text message', frame(Uint8Array.of(0xff, 0xfe), { opcode: 1 })],
     ['an empty message', frame('')],
-    ['a batch whose frame is cut off', frame(Uint8Array.of(5, 1, 2))],
+    ['a batch with a truncated frame', frame(Uint8Array.of(5, 1, 2))],
     ['an unmasked message', frame(Uint8Array.of(1, 65), { masked: false })],
     ['a compressed message that was never agreed on', frame('x', { rsv1: true })],
     ['an unknown opcode', frame('x', { opcode: 3 })],
     ['a continuation without a start', frame('x', { opcode: 0 })],
-    ['a start within a message', Buffer.concat([frame('a', { fin: false }), frame('b')])],
+    [
+      'a new message inside a fragmented message',
+      Buffer.concat([frame('a', { fin: false }), frame('b')]),
+    ],
     ['a control frame in fragments', frame('x', { opcode: 9, fin: false })],
     ['a control frame of 126 bytes', frame('x'.repeat(126), { opcode: 9 })],
     ['a close frame of one byte', frame('x', { opcode: 8 })],
@@ -420,13 +423,13 @@ describe('not a WebSocket, or not a good one:', () => {
     bad.socket.write(typeof input === 'function' ? input() : input)
     const caller = callers[0]!
     await caller.until((lines) => lines.some((line) => line.startsWith('closed')))
-    // Nothing of it was told.
+    // No frame of the invalid message was delivered.
     expect(caller.frames).toEqual([])
     bad.socket.destroy()
     await stillServes(port)
   })
 
-  test('compression is not offered, whatever is asked for', async () => {
+  test('compression is not negotiated, even if the client requests it', async () => {
     const port = await listen()
     const bomb = await raw(port)
     bomb.socket.write(upgradeRequest({ 'Sec-WebSocket-Extensions': 'permessage-deflate' }))
@@ -436,7 +439,7 @@ describe('not a WebSocket, or not a good one:', () => {
     bomb.socket.destroy()
   })
 
-  test('a flood of pings is answered within bounds, and others go on', async () => {
+  test('a flood of pings from one client does not block other clients', async () => {
     const port = await listen()
     const flood = await upgraded(port)
     flood.socket.pause()
@@ -449,7 +452,7 @@ describe('not a WebSocket, or not a good one:', () => {
     flood.socket.destroy()
   })
 
-  test('two messages in one chunk, and one byte a chunk, are the same to it', async () => {
+  test('messages are decoded whether several share a chunk or each byte has its own', async () => {
     const port = await listen()
     const each = await upgraded(port)
     each.socket.write(
@@ -479,7 +482,7 @@ describe('not a WebSocket, or not a good one:', () => {
   })
 })
 
-describe('pages:', () => {
+describe('origins and paths:', () => {
   const allowed = { origins: ['https://good.test'], hosts: ['good.test'] }
   const status = async (headers: Record<string, string>, path?: string): Promise<string> => {
     const port = await listen(allowed)
@@ -491,28 +494,44 @@ describe('pages:', () => {
     return answer
   }
   test.each([
-    ['a program, which has no origin', {}, '101'],
-    ['the page that is allowed', { Origin: 'https://good.test' }, '101'],
+    ['a request without an origin is accepted', {}, '101'],
+    ['the allowed origin is accepted', { Origin: 'https://good.test' }, '101'],
     [
-      'it, under a name that is allowed',
+      'the allowed origin with an allowed Host is accepted',
       { Origin: 'https://good.test', Host: 'good.test:8080' },
       '101',
     ],
-    ['it, under localhost', { Origin: 'https://good.test', Host: 'localhost:1' }, '101'],
-    ['it, under an IPv6 address', { Origin: 'https://good.test', Host: '[::1]:1' }, '101'],
-    ['another page', { Origin: 'https://evil.test' }, '403'],
-    ['no page in particular', { Origin: 'null' }, '403'],
-    ['an empty origin', { Origin: '' }, '403'],
-    ['it, over http', { Origin: 'http://good.test' }, '403'],
-    ['it, on a port', { Origin: 'https://good.test:444' }, '403'],
-    ['a page below it', { Origin: 'https://sub.good.test' }, '403'],
-    ['a page that begins like it', { Origin: 'https://good.test.evil.test' }, '403'],
-    ['it, under a rebound name', { Origin: 'https://good.test', Host: 'attacker.test' }, '403'],
+    [
+      'the allowed origin with localhost as Host is accepted',
+      { Origin: 'https://good.test', Host: 'localhost:1' },
+      '101',
+    ],
+    [
+      'the allowed origin with an IPv6 address as Host is accepted',
+      { Origin: 'https://good.test', Host: '[::1]:1' },
+      '101',
+    ],
+    ['another origin is refused', { Origin: 'https://evil.test' }, '403'],
+    ['the null origin is refused', { Origin: 'null' }, '403'],
+    ['an empty origin is refused', { Origin: '' }, '403'],
+    ['the allowed origin with the http scheme is refused', { Origin: 'http://good.test' }, '403'],
+    ['the allowed origin with another port is refused', { Origin: 'https://good.test:444' }, '403'],
+    ['a subdomain of the allowed origin is refused', { Origin: 'https://sub.good.test' }, '403'],
+    [
+      'an origin that only starts with the allowed origin is refused',
+      { Origin: 'https://good.test.evil.test' },
+      '403',
+    ],
+    [
+      'the allowed origin with an unknown Host is refused (DNS rebinding)',
+      { Origin: 'https://good.test', Host: 'attacker.test' },
+      '403',
+    ],
   ])('%s', async (_name, headers, expected) => {
     expect(await status(headers)).toBe(expected)
   })
 
-  test('another path is not found', async () => {
+  test('another path gets status 404, and the query string is ignored', async () => {
     expect(await status({}, '/other')).toBe('404')
     expect(await status({}, '/?query=is+ignored')).toBe('101')
   })
@@ -521,7 +540,7 @@ describe('pages:', () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, path: '/client' })
-    // Another one answers its own path, in its own time.
+    // Another upgrade listener responds on its own path, after a delay.
     const claimed = new Promise<Socket>((resolve) => {
       server.on('upgrade', ({ url }, socket) => void (url === '/its' && resolve(socket as Socket)))
     })
@@ -542,14 +561,14 @@ describe('pages:', () => {
     own.destroy()
   })
 
-  test('a stranger to a path of others may reset its connection before one answers', async () => {
+  test('a connection reset during a pending upgrade for another path does not throw', async () => {
     const server = await listening()
     await listen({ port: undefined, server, path: '/client' })
     const asked = new Promise<Duplex>((resolve) => server.on('upgrade', (_, each) => resolve(each)))
     const stranger = await raw((server.address() as AddressInfo).port)
     stranger.socket.write(upgradeRequest({}, '/its'))
     const socket = await asked
-    // An error of a socket that nothing listens for is thrown, and ends the process.
+    // An unhandled 'error' event on a socket would throw and crash the process.
     expect(() => socket.emit('error', new Error('read ECONNRESET'))).not.toThrow()
     stranger.socket.destroy()
     await stranger.closed
@@ -580,7 +599,7 @@ describe('pages:', () => {
     expect(each.received()).toMatch(new RegExp(`^HTTP/1\\.1 ${expected} `))
   })
 
-  test('no page reaches the port of the hosts', async () => {
+  test('the peer port refuses browser requests with status 403', async () => {
     const a = await host('a')
     const page = await raw(a.transport.port!)
     page.socket.write(upgradeRequest({ Origin: 'http://127.0.0.1' }))
@@ -588,7 +607,7 @@ describe('pages:', () => {
     expect(page.received()).toMatch(/^HTTP\/1\.1 403 /)
   })
 
-  test('a request that is no upgrade is told so', async () => {
+  test('a plain HTTP request gets status 426', async () => {
     const port = await listen()
     const each = await raw(port)
     each.socket.write('GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n')

@@ -1,4 +1,4 @@
-// Several revocation lists, and certificates and keys that Node takes without an error although it cannot use them.
+// Multiple CRLs, and certificates and keys that Node accepts without an error but cannot use.
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:https'
@@ -49,8 +49,8 @@ async function listen(options: WebSocketListenerOptions): Promise<WebSocketListe
   return listener
 }
 
-describe('every revocation list of an array counts', () => {
-  /** The list of the authority comes second. Without it, every certificate is refused. */
+describe('every CRL in an array is applied', () => {
+  /** Our CA's CRL comes second. If it were ignored, every certificate would be refused. */
   async function lists(...revoked: Credentials[]): Promise<string[]> {
     const other = await authority('another authority')
     return [await other.revoke(), await ca.revoke(...revoked)]
@@ -81,7 +81,7 @@ describe('every revocation list of an array counts', () => {
   })
 })
 
-describe('a key of another type than the certificate', () => {
+describe('a key whose type differs from the certificate’s', () => {
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
 
   test('is refused at the start of a host with a port of its own', async () => {
@@ -89,7 +89,7 @@ describe('a key of another type than the certificate', () => {
     await expect(host('a', { tls })).rejects.toThrow(refused)
   })
 
-  test('is only warned of on a joined server, which has its own key', async () => {
+  test('only causes a warning on a joined server, which has its own key', async () => {
     const tls = await tlsOf('a')
     const server = createServer({ ...tls, requestCert: true }).listen(0, '127.0.0.1')
     onTestFinished(() => void server.close())
@@ -121,7 +121,7 @@ describe('a reload', () => {
     ['an expired certificate', () => tlsOf('a', expired), /expired on .*: renew/],
     ['a key that TLS cannot use', unsupported, /no TLS handshake/],
     ['a missing key', async () => ({ ...(await tlsOf('a')), key: undefined }), /no TLS handshake/],
-    ['authorities alone', async () => ({ ca: ca.cert }), /no TLS handshake/],
+    ['a CA without a certificate and key', async () => ({ ca: ca.cert }), /no TLS handshake/],
   ])('refuses %s, and keeps the previous files', async (_name, next, reason) => {
     const a = await host('a', { tls: await tlsOf('a') })
     const tls = await next()
@@ -141,13 +141,13 @@ describe('a reload', () => {
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
   })
 
-  test('takes the same authorities again, with an empty file among them', async () => {
+  test('accepts an unchanged CA list that contains an empty file', async () => {
     const authorities = [ca.cert, '']
     const a = await host('a', {
       tls: { ...(await tlsOf('a')), ca: authorities },
       listen: undefined,
     })
-    // Without `serverAuth`, the trial does not trust it.
+    // The certificate lacks `serverAuth`, so the trial handshake does not trust it.
     a.transport.reload({ tls: { ...(await tlsOf('a', { usage: 'client' })), ca: authorities } })
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
   })
@@ -169,7 +169,7 @@ describe('a reload', () => {
     expect(a.log.lines.join()).toMatch(/peers that verify/)
   })
 
-  test('takes a certificate that only the peers have the authority of', async () => {
+  test('accepts a certificate whose CA only the peers trust', async () => {
     const other = await authority('another authority')
     const a = await host('a', { tls: await tlsOf('a') })
     a.transport.reload({ tls: { ca: ca.cert, ...(await other.issue({ dns: 'a' })) } })
@@ -180,7 +180,7 @@ describe('a reload', () => {
   test.each([
     ['has expired', () => tlsOf('a', expired)],
     ['cannot be used', unsupported],
-  ])('takes the same certificate again that %s', async (_name, first) => {
+  ])('accepts an unchanged certificate that %s', async (_name, first) => {
     const tls = await first()
     const a = await host('a', { tls })
     expect(() => a.transport.reload({ tls })).not.toThrow()

@@ -29,7 +29,7 @@ const mentions =
   (lines: readonly string[]): boolean =>
     lines.some((line) => pattern.test(line))
 
-/** Starts `a` properly and `b` with whatever is wrong; `b` dials. */
+/** Starts `a` with the `acceptor` options and `b` with `tls`, and lets `b` dial `a`. */
 async function attempt(
   tls: PeerTlsOptions,
   acceptor: PeerTlsOptions = of['a']!,
@@ -48,7 +48,7 @@ function firstDial(from: TestHost, to: TestHost): Promise<string> {
   ])
 }
 
-test('hosts with certificates of their authority and in their name connect', async () => {
+test('hosts connect if their certificates carry their names and come from the cluster’s CA', async () => {
   const [a, b] = await attempt(of['b']!)
   expect(a.transport.supports.authenticated).toBe(true)
   await b.inbox.until('a reachable')
@@ -95,7 +95,7 @@ test('probePeer with a secret refuses a peer with another secret', async () => {
     await expect(probe({ secret, peers: { b: '' } })).rejects.toMatchObject({ code: 'UNAVAILABLE' })
 })
 
-test('a DNS name that equals the host’s serves as well', async () => {
+test('a certificate whose DNS name equals the host ID is accepted', async () => {
   const [, b] = await attempt({ ca: ca.cert, ...(await ca.issue({ dns: 'b' })) })
   await b.inbox.until('a reachable')
   expect(b.inbox.lines).toEqual(['a reachable'])
@@ -114,21 +114,29 @@ describe('an acceptor refuses', () => {
       /CERT_HAS_EXPIRED/,
     ],
     [
-      'one that is not valid yet',
+      'a certificate that is not valid yet',
       () => ca.issue({ uri: 'quorate://c/b', fromDays: 1 }),
       /CERT_NOT_YET_VALID/,
     ],
-    ['one of another authority', () => otherCa.issue({ uri: 'quorate://c/b' }), /UNABLE_TO/],
-    ['a self-signed one', () => selfSigned({ uri: 'quorate://c/b' }), /SELF_SIGNED/],
+    ['a certificate from another CA', () => otherCa.issue({ uri: 'quorate://c/b' }), /UNABLE_TO/],
+    ['a self-signed certificate', () => selfSigned({ uri: 'quorate://c/b' }), /SELF_SIGNED/],
     [
-      'one that may only serve',
+      'a server-only certificate',
       () => ca.issue({ uri: 'quorate://c/b', usage: 'server' }),
       /INVALID_PURPOSE/,
     ],
-    ['one of another host', () => ca.issue({ uri: 'quorate://c/z' }), /certificate is not b's/],
-    ['one of another cluster', () => ca.issue({ uri: 'quorate://d/b' }), /certificate is not b's/],
     [
-      'one of a client, without a host’s name',
+      'a certificate of another host',
+      () => ca.issue({ uri: 'quorate://c/z' }),
+      /certificate is not b's/,
+    ],
+    [
+      'a certificate of another cluster',
+      () => ca.issue({ uri: 'quorate://d/b' }),
+      /certificate is not b's/,
+    ],
+    [
+      'a client certificate without a host name',
       () => ca.issue({ usage: 'client' }),
       /certificate is not b's/,
     ],
@@ -148,7 +156,7 @@ describe('an acceptor refuses', () => {
     expect([a.inbox.lines, b.inbox.lines]).toEqual([[], []])
   })
 
-  test('a revoked one', async () => {
+  test('a revoked certificate', async () => {
     const revoked = await ca.issue({ uri: 'quorate://c/b' })
     const crl = await ca.revoke(revoked)
     const [a, b] = await attempt({ ca: ca.cert, ...revoked }, { ...of['a']!, crl })
@@ -161,9 +169,12 @@ describe('an acceptor refuses', () => {
 describe('a dialer refuses', () => {
   const cases: [string, () => Promise<Credentials>][] = [
     ['another host at the address', () => ca.issue({ uri: 'quorate://c/z' })],
-    ['a certificate of another authority', () => otherCa.issue({ uri: 'quorate://c/a' })],
-    ['one that may only be a client', () => ca.issue({ uri: 'quorate://c/a', usage: 'client' })],
-    ['an expired one', () => ca.issue({ uri: 'quorate://c/a', fromDays: -3, toDays: -1 })],
+    ['a server certificate from another CA', () => otherCa.issue({ uri: 'quorate://c/a' })],
+    ['a client-only certificate', () => ca.issue({ uri: 'quorate://c/a', usage: 'client' })],
+    [
+      'an expired server certificate',
+      () => ca.issue({ uri: 'quorate://c/a', fromDays: -3, toDays: -1 }),
+    ],
   ]
   test.each(cases)('%s', async (_name, credentials) => {
     const [a, b] = await attempt(of['b']!, { ca: ca.cert, ...(await credentials()) })
@@ -172,7 +183,7 @@ describe('a dialer refuses', () => {
   })
 })
 
-test('a name of one’s own choosing decides through `identify`', async () => {
+test('`identify` maps a custom certificate name to a host ID', async () => {
   const identify = (certificate: PeerCertificate): string | undefined =>
     /DNS:([a-z])\.hosts\.test/.exec(certificate.subjectaltname ?? '')?.[1]
   const issued = async (id: string): Promise<PeerTlsOptions> => ({
@@ -187,7 +198,7 @@ test('a name of one’s own choosing decides through `identify`', async () => {
   expect(a.inbox.lines).toEqual(['b reachable', 'b unreachable'])
 })
 
-test('an alternative name that only looks like several is none', () => {
+test('a quoted subject alternative name is not split into several names', () => {
   const forged = { subjectaltname: 'DNS:"x, URI:quorate://c/b, y", DNS:"z"' } as PeerCertificate
   expect(speaksFor(forged, 'c', 'b', undefined)).toBe(false)
   expect(speaksFor({ subjectaltname: 'DNS:b' } as PeerCertificate, 'c', 'b', undefined)).toBe(true)
@@ -235,7 +246,7 @@ describe('on the wire', () => {
   })
 })
 
-test('certificates change under load without a frame lost', async () => {
+test('certificates are rotated under load without losing a frame', async () => {
   const [a, b] = await attempt(of['b']!)
   await b.inbox.until('a reachable')
   const next = await authority('the next authority')
@@ -245,7 +256,7 @@ test('certificates change under load without a frame lost', async () => {
     for (let count = 0; count < 200; count++) b.transport.send('a', bytes(`${sent++}`))
   }
   sendSome()
-  // First both learn the new authority, then both change, then the old one goes.
+  // Both hosts first trust the new CA, then switch certificates, and finally drop the old CA.
   for (const each of [a, b]) each.transport.reload({ tls: { ...of[each.id]!, ca: both } })
   sendSome()
   const renewed: Record<string, Credentials> = {}
@@ -258,7 +269,7 @@ test('certificates change under load without a frame lost', async () => {
   const frames = a.inbox.lines.filter((line) => line.startsWith('b:'))
   expect(frames).toEqual(Array.from({ length: sent }, (_, count) => `b:${count}`))
   expect(a.inbox.lines.filter((line) => line.includes('reachable'))).toEqual(['b reachable'])
-  // A new connection is made with the new certificates, and one with an old one is not.
+  // A new connection succeeds with the new certificates, and fails with a certificate from the old CA.
   a.transport.setPeer('b', undefined)
   await b.inbox.until('a unreachable')
   a.transport.setPeer('b', '')
@@ -272,7 +283,7 @@ test('certificates change under load without a frame lost', async () => {
   expect(old.inbox.lines).toEqual([])
 })
 
-describe('certificates that cannot be used, as a file has them that is being written,', () => {
+describe('unusable certificates, such as partially written files,', () => {
   const half = (): PeerTlsOptions => {
     const { cert, ...rest } = of['a']!
     return { ...rest, cert: String(cert).slice(0, 500) }
@@ -287,7 +298,7 @@ describe('certificates that cannot be used, as a file has them that is being wri
     ['listens', { listen: 0 }],
     ['only dials', { listen: undefined }],
   ])(
-    'are refused by a reload of a host that %s, and those before stay in use',
+    'are refused by a reload of a host that %s, and the previous certificates stay in use',
     async (_name, how) => {
       const b = await host('b', { tls: of['b']!, peers: { a: '' } })
       const a = await host('a', { tls: of['a']!, ...how })
@@ -302,9 +313,9 @@ describe('certificates that cannot be used, as a file has them that is being wri
   )
 
   test.each([
-    ['half of an authority', () => ({ ca: ca.cert.slice(0, 300) })],
-    ['an empty file of authorities', () => ({ ca: '' })],
-    ['one empty file among authorities', () => ({ ca: [ca.cert, ''] })],
+    ['a truncated CA certificate', () => ({ ca: ca.cert.slice(0, 300) })],
+    ['an empty CA file', () => ({ ca: '' })],
+    ['one empty file among the CA files', () => ({ ca: [ca.cert, ''] })],
     ['an empty certificate', () => ({ cert: '' })],
     ['an empty key', () => ({ key: '' })],
     ['a key of another type', () => ({ key: otherType })],
@@ -313,7 +324,7 @@ describe('certificates that cannot be used, as a file has them that is being wri
       'a key of another type, with its own passphrase',
       () => ({ key: [{ pem: encrypted, passphrase: 'a passphrase' }] }),
     ],
-  ])('are refused by a reload also where Node takes them: %s', async (_name, part) => {
+  ])('are refused by a reload even if Node accepts them: %s', async (_name, part) => {
     const b = await host('b', { tls: of['b']!, peers: { a: '' } })
     const a = await host('a', { tls: of['a']! })
     expect(() => a.transport.reload({ tls: { ...of['a']!, ...part() } })).toThrow(refused)
@@ -324,15 +335,18 @@ describe('certificates that cannot be used, as a file has them that is being wri
   test.each([
     ['the start', false],
     ['a reload', true],
-  ])('are refused also in the object that was given at %s', async (_name, isReloaded) => {
-    const tls = { ...of['a']! }
-    const b = await host('b', { tls: of['b']!, peers: { a: '' } })
-    const a = await host('a', { tls })
-    if (isReloaded) a.transport.reload({ tls })
-    expect(() => a.transport.reload({ tls: Object.assign(tls, half()) })).toThrow(refused)
-    expect(await firstDial(a, b)).toBe('reachable')
-    expect(() => a.transport.reload({ tls: Object.assign(tls, { cert: '' }) })).toThrow(refused)
-  })
+  ])(
+    'are refused even if the caller reuses the object that it passed at %s',
+    async (_name, isReloaded) => {
+      const tls = { ...of['a']! }
+      const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+      const a = await host('a', { tls })
+      if (isReloaded) a.transport.reload({ tls })
+      expect(() => a.transport.reload({ tls: Object.assign(tls, half()) })).toThrow(refused)
+      expect(await firstDial(a, b)).toBe('reachable')
+      expect(() => a.transport.reload({ tls: Object.assign(tls, { cert: '' }) })).toThrow(refused)
+    },
+  )
 
   test('are refused at the start', async () => {
     await expect(host('a', { tls: half() })).rejects.toThrow(refused)
@@ -402,7 +416,7 @@ test('TLS cannot be turned on by a reload', async () => {
   expect(() => a.transport.reload({ tls: of['a']! })).toThrow(/adds none/)
 })
 
-test('a host on a joined server with null for certificates refuses a peer without one', async () => {
+test('a host on a joined server with tls set to null refuses a peer without a certificate', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   try {

@@ -1,5 +1,4 @@
-// The transport between hosts over real sockets of the loopback: connecting, refusing, lanes,
-// coming back.
+// The peer transport over real loopback sockets: connecting, refusals, lanes and reconnecting.
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 import { isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -65,7 +64,7 @@ test('frames of every size arrive whole and in order', async () => {
   expect(b!.inbox.frames[1]!.constructor).toBe(Uint8Array)
 })
 
-test('a host that comes back is connected again', async () => {
+test('a restarted host reconnects', async () => {
   const [a, b] = await cluster(['a', 'b'])
   await a!.inbox.until('b reachable')
   const port = b!.transport.port!
@@ -79,7 +78,7 @@ test('a host that comes back is connected again', async () => {
   await again.inbox.until('a:hello again')
 })
 
-test('a port in use is a typed error that says what to do', async () => {
+test('start fails with PORT_IN_USE and names the port if the port is taken', async () => {
   const a = await host('a')
   const second = webSockets({ listen: a.transport.port! })
   const failure = await second.start(context('b'), new Inbox()).catch((error: unknown) => error)
@@ -101,7 +100,7 @@ test.each([
   expect(b.inbox.lines).toEqual([])
 })
 
-test('a host that is not named as a peer is refused until it is', async () => {
+test('an unknown host is refused until setPeer adds it', async () => {
   const a = await host('a')
   const b = await host('b', { peers: { a: a.url }, backoff: { baseMs: 5, maxMs: 20 } })
   await b.log.until((lines) => lines.some((line) => line.includes('UNAUTHORIZED')))
@@ -126,7 +125,7 @@ test('the bulk lane never holds up the fast lane', async () => {
   await b!.inbox.until((lines) => lines.filter((line) => line.includes('262144')).length === 50)
 })
 
-test('a shared secret lets hosts in that hold it, and no others', async () => {
+test('a shared secret admits only the hosts that know it', async () => {
   const secret = 'a secret of thirty-two characters'
   const [a, b] = await cluster(['a', 'b'], { secret })
   await a!.inbox.until('b reachable')
@@ -155,7 +154,7 @@ test('secrets are replaced at runtime, and only the new one lets a host in', asy
   await b.inbox.until('a reachable')
   for (const [step, secret] of [[old, next], [next, old], [next]].entries()) {
     for (const each of [a, b]) {
-      // With one host a step ahead, the open connection stays and a new one is made.
+      // While one host is a rotation step ahead, the open connection survives and a new connection succeeds.
       each.transport.reload({ secret })
       const before = connections()
       await a.inbox.until(
@@ -174,7 +173,7 @@ test('secrets are replaced at runtime, and only the new one lets a host in', asy
   await late.log.until((lines) => lines.some((line) => line.includes('no secret in common')))
 })
 
-test('close while the port is being bound gives the port back', async () => {
+test('close releases a port that is still being bound', async () => {
   const transport = webSockets({ listen: 0 })
   const starting = transport.start(context('a'), new Inbox()).catch((error: unknown) => error)
   await transport.close()
@@ -182,7 +181,7 @@ test('close while the port is being bound gives the port back', async () => {
   expect([transport.status, transport.port]).toEqual(['closed', undefined])
 })
 
-test('a peer that accepts and never answers is given up, and tried again', async () => {
+test('a dial times out and is retried if the peer accepts the connection but never responds', async () => {
   const silent = createServer()
   const sockets: Socket[] = []
   silent.on('connection', (socket) => void sockets.push(socket))
@@ -202,7 +201,7 @@ test('a peer that accepts and never answers is given up, and tried again', async
   silent.close()
 })
 
-test('strangers cannot fill the log', async () => {
+test('warnings are limited to ten in ten seconds, and the next warning counts the omitted ones', async () => {
   const clock = new ManualClock(setImmediate)
   const log = new Log()
   const warn = sparseWarnings(clock, loggerTo(log))
@@ -218,7 +217,7 @@ test('strangers cannot fill the log', async () => {
   ])
 })
 
-test('a peer that upgrades and never greets is given up, with the reason', async () => {
+test('a handshake fails with TIMEOUT if the peer upgrades but sends no hello', async () => {
   const silent = new WebSocketServer({ port: 0, host: '127.0.0.1' })
   await new Promise<void>((resolve) => silent.once('listening', () => resolve()))
   const clock = new ManualClock(setImmediate)

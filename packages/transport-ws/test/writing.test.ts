@@ -1,5 +1,4 @@
-// What connections hand to a socket that the test stands in for: the size of messages, how much a slow socket
-// gets, pings, and what the last moments of a connection still send.
+// What connections write to a fake socket: message sizes, backpressure, pings, and the data flushed on close.
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { defaultLimits, fairPool, type FairPool } from '@quorate/core'
@@ -90,17 +89,17 @@ describe.each([
   ['peer', ofPeer],
   ['client', ofClient],
 ])('the connection of a %s', (_name, connect) => {
-  test('gathers 128 KiB of a turn in one message', async () => {
+  test('batches up to 128 KiB of frames from one turn into one message', async () => {
     const ws = new SlowSocket()
     const { send, header } = connect(ws)
-    // Each has three bytes of length before it.
+    // Each large frame has a three-byte length prefix, so the two fill 128 KiB exactly.
     for (const length of [65_533, 65_533, 0, 1]) send(length)
     expect(ws.seen).toEqual([])
     await turn()
     expect(ws.sizes).toEqual([131_072 + header.length, 3 + header.length])
   })
 
-  test('gives a slow socket 1 MiB, and more whenever that is written', async () => {
+  test('writes 1 MiB to a slow socket, and more each time the socket drains', async () => {
     const ws = new SlowSocket()
     const { send } = connect(ws)
     const counts = []
@@ -115,7 +114,7 @@ describe.each([
     expect(counts).toEqual([8, 16, 21])
   })
 
-  test('sends what is queued before it closes, then nothing, and hears nothing', async () => {
+  test('flushes its queue on close, and then neither sends nor delivers frames', async () => {
     const ws = new SlowSocket()
     const { send, close, header, caller } = connect(ws)
     send(5)
@@ -140,7 +139,7 @@ describe.each([
     expect(heard).toEqual([65])
   })
 
-  test('sends any number of empty frames in messages that the other side takes', async () => {
+  test('splits a batch of empty frames at the receiver’s limit of frames per message', async () => {
     const ws = new SlowSocket()
     const { send, header } = connect(ws)
     for (let frames = 0; frames < 65_537; frames++) send(0)
@@ -150,7 +149,7 @@ describe.each([
     expect(() => readFrames(new Uint8Array(65_537), 0, 65_537, 1)).toThrow('too many frames')
   })
 
-  test('ends with an error of its socket', () => {
+  test('closes on a socket error', () => {
     const ws = new SlowSocket()
     const { send, caller } = connect(ws)
     ws.emit('error', new Error('reset'))
@@ -168,7 +167,7 @@ describe.each([
     expect(seen).toEqual(['', 'ping', 'ping', '', 'ping', 'ping', 'terminate'])
   })
 
-  test('that does not take bytes ends only after three checks in a row without an answer', () => {
+  test('with stalled writes closes only after three consecutive checks without a pong', () => {
     const ws = new SlowSocket()
     const { check } = connect(ws)
     Object.assign(ws.tcp, { bytesWritten: 100, writableLength: 100 })
@@ -182,7 +181,7 @@ describe.each([
   })
 })
 
-test('a client gets all that is queued at a close, also above what its socket takes', () => {
+test('closing a client connection flushes the whole queue, even beyond the socket buffer limit', () => {
   const ws = new SlowSocket()
   const { send, close } = ofClient(ws)
   for (let frames = 0; frames < 20; frames++) send(131_069)
@@ -205,7 +204,7 @@ test('a bulk frame waits while fast ones fill the socket', async () => {
 test.each([
   [0, ['ping', 'terminate']],
   [1, ['ping']],
-])('a doubted peer that then sends %i bytes: %j at the next check', (received, expected) => {
+])('doubt() followed by %i received bytes and a check results in %j', (received, expected) => {
   const ws = new SlowSocket()
   const { channel } = ofPeer(ws)
   ws.tcp.bytesRead = 100
@@ -215,7 +214,7 @@ test.each([
   expect(ws.seen).toEqual(expected)
 })
 
-test('a ping follows each 256 KiB, and no message has more pieces than released hosts take', () => {
+test('a ping follows every 256 KiB, and a message has at most the 64 fragments that older hosts accept', () => {
   const ws = new SlowSocket()
   const sender = new PacedSender(ws.parts[0])
   for (const length of [262_143, 1, 262_145]) sender.send(new Uint8Array(length), () => {})
@@ -225,7 +224,7 @@ test('a ping follows each 256 KiB, and no message has more pieces than released 
   expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)
 })
 
-test('of the pings that come while 60 answers wait, only the last is answered', () => {
+test('while 60 pongs are pending, only the most recent ping is answered', () => {
   const answered: string[] = []
   const waiting: (() => void)[] = []
   const ws = Object.assign(new EventEmitter(), {
@@ -257,19 +256,22 @@ describe('the budget of all clients', () => {
     expect([first!.caller.lines.length, second!.caller.lines]).toEqual([1, []])
   })
 
-  test.each(['has read them', 'has left'])('gets bytes back from a client that %s', async (how) => {
-    const budget = fairPool(1_000, { now: () => 0 })
-    const sockets = [new SlowSocket(), new SlowSocket()]
-    const [first, second] = sockets.map((ws) => ofClient(ws, budget))
-    first!.send(600)
-    await turn()
-    if (how === 'has left') sockets[0]!.emit('close', 1000, Buffer.alloc(0))
-    else sockets[0]!.drain()
-    second!.send(700)
-    await turn()
-    expect(second!.caller.lines).toEqual([])
-    second!.send(700)
-    await turn()
-    expect(second!.caller.lines).toEqual([expect.stringContaining('buffers are full')])
-  })
+  test.each(['has read them', 'has left'])(
+    'releases the bytes of a client that %s',
+    async (how) => {
+      const budget = fairPool(1_000, { now: () => 0 })
+      const sockets = [new SlowSocket(), new SlowSocket()]
+      const [first, second] = sockets.map((ws) => ofClient(ws, budget))
+      first!.send(600)
+      await turn()
+      if (how === 'has left') sockets[0]!.emit('close', 1000, Buffer.alloc(0))
+      else sockets[0]!.drain()
+      second!.send(700)
+      await turn()
+      expect(second!.caller.lines).toEqual([])
+      second!.send(700)
+      await turn()
+      expect(second!.caller.lines).toEqual([expect.stringContaining('buffers are full')])
+    },
+  )
 })

@@ -227,7 +227,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/link.test.ts',
-        name: 'a connection that does not last makes no early attempt',
+        name: 'a short-lived connection does not reset the backoff',
       },
     ],
   },
@@ -253,7 +253,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/send-queue.test.ts',
-        name: 'a queue of 10,000 bytes keeps half of its room from the bulk lane',
+        name: 'limits the bulk lane to half of its capacity',
       },
     ],
   },

@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/connection-limits.test.ts',
-        name: 'connectionsPerAddressMax admits as many again as have left',
+        name: 'connectionsPerAddressMax admits one new connection',
       },
     ],
   },
@@ -253,7 +253,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (!gate.origins.some((allowed) => origin.startsWith(allowed)))',
     breaks: 'A page can connect if its origin only begins with an allowed one.',
     killedBy: [
-      { file: 'packages/transport-ws/test/strangers.test.ts', name: 'pages: it, on a port' },
+      { file: 'packages/transport-ws/test/strangers.test.ts', name: 'origin with another port' },
     ],
   },
   {

@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#sincePing + message.length > PIECE_BYTES',
     replace: 'this.#sincePing > PIECE_BYTES',
     breaks: 'A line of 230 kbit/s is taken for dead while it carries messages of 250 kB.',
-    killedBy: [{ file: liveness, name: 'a little below the distance of pings' }],
+    killedBy: [{ file: liveness, name: 'just below the ping spacing' }],
   },
   {
     id: 'slow-lines-reader-stays-silent',
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const REPORTED_BYTES_MIN = 4_096',
     replace: 'const REPORTED_BYTES_MIN = Infinity',
     breaks: 'A slow line is taken for dead during each piece of a very large message.',
-    killedBy: [{ file: liveness, name: 'whose pieces take longer than three checks' }],
+    killedBy: [{ file: liveness, name: 'take longer than three checks' }],
   },
   {
     id: 'slow-lines-large-frames-both-ways',
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'defaultLimits.frameBytesMax',
     breaks:
       'Hosts that send each other frames above 18 MiB over a slow line close their connection.',
-    killedBy: [{ file: liveness, name: 'answers wait behind' }],
+    killedBy: [{ file: liveness, name: 'pongs are queued behind' }],
   },
   {
     id: 'slow-lines-late-map-is-discarded',
@@ -184,7 +184,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || waiting === PONGS_MAX',
     replace: '',
     breaks: 'Answers to the pings of a side that does not read use little memory.',
-    killedBy: [{ file: 'packages/transport-ws/test/writing.test.ts', name: '60 answers wait' }],
+    killedBy: [
+      { file: 'packages/transport-ws/test/writing.test.ts', name: '60 pongs are pending' },
+    ],
   },
   {
     id: 'slow-lines-small-buffers-only',
@@ -192,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const BUFFERED_BYTES_MAX = 16_777_216',
     replace: 'const BUFFERED_BYTES_MAX = 2_097_152',
     breaks: 'A connection stays while its answers wait behind the buffers of sockets and proxies.',
-    killedBy: [{ file: liveness, name: 'as long as they can take' }],
+    killedBy: [{ file: liveness, name: 'one frame plus buffers' }],
   },
   {
     id: 'slow-lines-busy-receiver-reports-nothing',
@@ -200,7 +202,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isReporting || this.#ws.readyState !== WebSocket.OPEN',
     replace: 'this.#isReporting || !this.#isWritable()',
     breaks: 'A large frame arrives over a slow line while the other direction is saturated.',
-    killedBy: [{ file: liveness, name: 'also into a full socket' }],
+    killedBy: [{ file: liveness, name: 'even if its socket is full' }],
   },
   {
     id: 'slow-lines-reports-pile-up',
@@ -208,7 +210,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isReporting = true',
     replace: 'this.#isReporting = false',
     breaks: 'Reports to a side that does not read use little memory.',
-    killedBy: [{ file: liveness, name: 'also into a full socket' }],
+    killedBy: [{ file: liveness, name: 'even if its socket is full' }],
   },
   {
     id: 'slow-lines-earlier-stream-counts',
@@ -216,6 +218,6 @@ export const mutants: readonly Mutant[] = [
     find: 'waits && !this.#answered',
     replace: '!this.#answered',
     breaks: 'A large frame is sent over a slow line also after much has only been received.',
-    killedBy: [{ file: liveness, name: 'while nothing waited' }],
+    killedBy: [{ file: liveness, name: 'send buffer was empty' }],
   },
 ]

@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.#answered',
     breaks: 'Hosts that both send much over a slow line stay connected.',
     killedBy: [
-      { file: 'packages/transport-ws/test/liveness.test.ts', name: 'answers wait behind' },
+      { file: 'packages/transport-ws/test/liveness.test.ts', name: 'pongs are queued behind' },
     ],
   },
   {
@@ -41,8 +41,8 @@ export const mutants: readonly Mutant[] = [
     replace: '    lift()\n',
     breaks: 'A peer whose handshake was refused stays within the bounds of a handshake.',
     killedBy: [
-      { file: strangers, name: 'may not send more than a handshake has' },
-      { file: strangers, name: 'may not stay longer than a handshake takes' },
+      { file: strangers, name: 'exceeds the handshake byte limit' },
+      { file: strangers, name: 'disconnected at the handshake timeout' },
     ],
     hangs: true,
   },
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (written()) ask(written)',
     replace: 'written()',
     breaks: 'A page sends all that waits, however slow its line is.',
-    killedBy: [{ file: client, name: 'has all of it sent' }],
+    killedBy: [{ file: client, name: 'drains its queue' }],
   },
   {
     id: 'transport-faults-full-socket-unwatched',
@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return waits || this.#socket.bufferedAmount >= SOCKET_BYTES_MAX',
     replace: 'return waits',
     breaks: 'A page sends a frame that comes while its socket is full, without a further one.',
-    killedBy: [{ file: client, name: 'still full of an earlier one' }],
+    killedBy: [{ file: client, name: 'still filled the socket' }],
   },
   {
     id: 'transport-faults-certificates-unread',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
     find: 'outgoing?.set(connection.heldBytes)',
     replace: 'outgoing?.set(0)',
     breaks: 'What all clients hold together is bounded.',
-    killedBy: [{ file: strangers, name: 'answers that are not read count too' }],
+    killedBy: [{ file: strangers, name: 'unread responses count' }],
   },
   {
     id: 'transport-faults-answers-not-heard',
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
     find: "would end the process.\n    stream.on('error', () => {})\n",
     replace: 'would end the process.\n',
     breaks: 'A stranger cannot end the process with a reset on a server that others use too.',
-    killedBy: [{ file: strangers, name: 'may reset its connection' }],
+    killedBy: [{ file: strangers, name: 'reset during a pending upgrade' }],
   },
   {
     id: 'transport-faults-chunks-cost-nothing',
@@ -139,7 +139,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'options.queueBytesMax ?? 8_388_608',
     breaks: 'An invalid option of a listener is refused before its first client.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'before a client comes' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'before a client connects' },
     ],
   },
   {
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A host that loses its disk is refused, also if its address was set while it was connected.',
     killedBy: [
-      { file: 'packages/transport-ws/test/identity.test.ts', name: 'while it is connected' },
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'with a live connection' },
     ],
   },
   {
@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
     find: 'checkComplete(this.#options.tls ?? {}, tls)',
     replace: 'checkComplete({}, tls)',
     breaks: 'A reload refuses an authority, a certificate or a key that is empty or cut off.',
-    killedBy: [{ file: tls, name: 'also where Node takes them' }],
+    killedBy: [{ file: tls, name: 'even if Node accepts them' }],
   },
   {
     id: 'transport-faults-dead-connection-keeps-storage',
@@ -178,7 +178,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks: 'A host that is named anew while its connection is half open may have another disk.',
     killedBy: [
-      { file: 'packages/transport-ws/test/identity.test.ts', name: 'its dead connection stands' },
+      {
+        file: 'packages/transport-ws/test/identity.test.ts',
+        name: 'dead connection is still open',
+      },
     ],
   },
   {
@@ -197,7 +200,7 @@ export const mutants: readonly Mutant[] = [
     find: 'texts.every(isWhole)',
     replace: 'isWhole(texts.join())',
     breaks: 'A reload refuses a list of authorities of which one is empty.',
-    killedBy: [{ file: tls, name: 'one empty file among authorities' }],
+    killedBy: [{ file: tls, name: 'one empty file among the CA files' }],
   },
   {
     id: 'transport-faults-key-of-another-type-taken',
@@ -213,9 +216,7 @@ export const mutants: readonly Mutant[] = [
     find: " || typeof listen === 'string'",
     replace: '',
     breaks: 'A port that is given as text is replaced by a random one.',
-    killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'a text that is no port' },
-    ],
+    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'not a valid port' }],
   },
   {
     id: 'transport-faults-hosts-in-capitals',
@@ -224,7 +225,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'name',
     breaks: 'Pages are refused under a name that is configured with a capital letter.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a browser request' },
     ],
   },
   {
@@ -234,7 +235,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'options.origins ?? []',
     breaks: 'A page is accepted whose origin is a part of the one that is given as text.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a browser request' },
     ],
   },
   {
@@ -244,7 +245,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'true',
     breaks: 'A listener does not start with a host name from a variable that is not set.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a browser request' },
     ],
   },
   {
@@ -277,7 +278,7 @@ export const mutants: readonly Mutant[] = [
     find: 'options.tls && copyTls(options.tls)',
     replace: 'options.tls',
     breaks: 'A host dials with its previous certificates after a reload that was refused.',
-    killedBy: [{ file: tls, name: 'in the object that was given' }],
+    killedBy: [{ file: tls, name: 'reuses the object' }],
   },
   {
     id: 'transport-faults-inherited-certificates',
@@ -293,7 +294,7 @@ export const mutants: readonly Mutant[] = [
     find: 'hello.from, tls?.identify',
     replace: 'hello.from, tls.identify',
     breaks: 'The handshake of a peer does not end a process that has `tls: null`.',
-    killedBy: [{ file: tls, name: 'null for certificates' }],
+    killedBy: [{ file: tls, name: 'tls set to null' }],
     hangs: true,
   },
   {
@@ -344,7 +345,9 @@ export const mutants: readonly Mutant[] = [
     find: 'pending.isNamed = true',
     replace: 'pending.isNamed = false',
     breaks: 'A host that is named anew during the handshake of a dead run may have another disk.',
-    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'of a dead run' }],
+    killedBy: [
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'handshake of a dead process' },
+    ],
   },
   {
     id: 'transport-faults-set-peer-ends-handshakes',
@@ -353,7 +356,7 @@ export const mutants: readonly Mutant[] = [
     replace: "pending.giveUp('named anew')",
     breaks: 'A peer on a slow line connects however often setPeer is called.',
     killedBy: [
-      { file: 'packages/transport-ws/test/identity.test.ts', name: 'during its handshake' },
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'handshake of a live peer' },
     ],
   },
   {
@@ -362,7 +365,7 @@ export const mutants: readonly Mutant[] = [
     find: 'other.isOvertaken = true',
     replace: "other.isOvertaken = other.dialedBy === 'them'",
     breaks: 'The late answer of an earlier run of a peer does not replace its connection.',
-    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'the late answer' }],
+    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'a late response' }],
   },
   {
     id: 'transport-faults-dial-undoes-set-peer',
@@ -370,7 +373,9 @@ export const mutants: readonly Mutant[] = [
     find: 'pending.isNamed = true',
     replace: "pending.isNamed = pending.dialedBy === 'them'",
     breaks: 'A host that is named anew while its dead run is dialed may have another disk.',
-    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'run is dialed' }],
+    killedBy: [
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'dial of a dead process' },
+    ],
   },
   {
     id: 'transport-faults-start-with-key-of-another-type',
@@ -381,7 +386,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/tls-files.test.ts',
-        name: 'only warned of on a joined server',
+        name: 'a warning on a joined server',
       },
     ],
   },
@@ -441,7 +446,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A reload is not refused for an empty file that the current authorities have too.',
     killedBy: [
-      { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'the same authorities again' },
+      { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'an unchanged CA list' },
     ],
   },
   {
@@ -453,7 +458,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/tls-files.test.ts',
-        name: 'takes the same certificate again',
+        name: 'accepts an unchanged certificate',
       },
     ],
   },

@@ -196,7 +196,7 @@ export const mutants: readonly Mutant[] = [
     replace: "peer !== ''",
     breaks: 'A peer that returns with another storage is refused.',
     killedBy: [
-      { file: 'packages/transport-memory/test/network.test.ts', name: 'while it is connected' },
+      { file: 'packages/transport-memory/test/network.test.ts', name: 'with a live connection' },
     ],
   },
 ]
