@@ -21,7 +21,7 @@ import { expiryHeader } from './refusal.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 
-/** Sockets that may authenticate above the limits, since their user may be entitled to a slot. */
+/** How many extra sockets may authenticate once a connection limit is reached. Their users may still be entitled to a slot. */
 const CANDIDATES_MAX = 64
 
 /** The address or HTTP server on which to accept connections. */
@@ -69,7 +69,10 @@ export interface GateOptions {
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
-  /** Whether to refuse token probes, which omit the token, before `authenticate` can count them as failed sign-ins. */
+  /**
+   * Whether to refuse a token probe without calling `authenticate`. A probe omits the token on purpose, and `authenticate`
+   * might count it as a failed sign-in.
+   */
   readonly refusesTokenProbes?: boolean | undefined
   /** The user of an identity. Default: the identity itself. */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
@@ -319,7 +322,7 @@ export class Listening {
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : 'authenticate failed'
       const expiry = expiryHeader(error)
-      // After any other error the client is unidentified, not refused, and may retry.
+      // An expired credential gets 401. After any other error the check itself has failed, so the client gets 503 and may retry.
       this.#reject(request, stream, expiry === undefined ? 503 : 401, printable(reason), expiry)
     })
   }
@@ -351,7 +354,7 @@ export class Listening {
         this.#reject(request, stream, 404, 'path')
       }
     }
-    // No other listener exists before the upgrade; an error without one would end the process.
+    // The stream has no error handler before the upgrade, and an unhandled error would end the process.
     stream.on('error', () => {})
     const timer = this.#context.clock.setTimer(this.#gate.handshakeTimeoutMs, end)
     const forget = (): void => {

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 import type { WebSocket } from 'ws'
 
-/** The overhead of a chunk in memory; a client determines the size of its chunks. */
+/** The estimated memory overhead of a chunk. It is counted because a client can send many tiny chunks. */
 const CHUNK_COST = 512
 /** Header size of a client's control frame: two bytes plus the four-byte mask. */
 const CONTROL_HEADER = 6

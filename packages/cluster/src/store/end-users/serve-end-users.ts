@@ -23,7 +23,7 @@ export interface ServeEndUsersOptions extends Pick<
 > {
   /** Accepts clients, and decides on origins and TLS: `webSocketListener({ port, path: '/stores', origins, tls })`. */
   readonly listener: ClientListener
-  /** Checks each token. Its user names must differ from those on the stores' other ports. */
+  /** Checks each token. The user names that it returns must not be used on another port of these stores. */
   readonly authenticate: AuthenticateEndUser
   /** What one user may use of this host. */
   readonly limits?: EndUserLimits | undefined

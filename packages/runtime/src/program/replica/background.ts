@@ -9,7 +9,7 @@ const WAIT_MS_MAX = 5_000
 export interface BackgroundWork {
   /** How long until there is work; `Infinity` without any. */
   dueInMs(): number
-  /** Resolves with the time before the next run. It must not reject. */
+  /** Resolves with the shortest pause before the next run, in milliseconds. It must not reject. */
   run(): Promise<number>
 }
 

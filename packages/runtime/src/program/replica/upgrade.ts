@@ -67,7 +67,7 @@ export function snapshotPolicyOf(
   }
 }
 
-/** Proposes the requests themselves, for every replica to run. */
+/** Proposes the requests instead of their effects, so that every replica runs them. */
 export async function proposeForReplay(
   context: ProgramContext,
   requests: readonly string[],

@@ -16,7 +16,7 @@ import { earlyDefaults } from './early-defaults.ts'
 export class MigrationError extends Error {}
 
 /**
- * Yields the JSON of the changes in steps, some of them empty. The state must not change meanwhile.
+ * Yields batches of changes as JSON. An empty batch only lets the caller pause. The state must not change meanwhile.
  *
  * @param limit - runs a migration function, at once or before the next step. Its error is thrown into the generator.
  */

@@ -1,4 +1,5 @@
-// Dismisses the failures of a shard that are too old or too many, or whose space live data needs. It runs on the leader.
+// Dismisses the failed timers and tasks of a shard when they expire, exceed their limit, or take space that live data needs.
+// It runs on the leader.
 import type { CallOptions } from '@quorate/core'
 import { RESOLVED } from '../../calls/messages.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
