@@ -32,7 +32,8 @@ const layers = {
   cluster: [
     'index.ts internal.ts testing.ts',
     'compose store',
-    'backup rebalance recovery operate',
+    'operate',
+    'backup rebalance recovery',
     'reconcile',
     'sets identity+compat/host-mark.ts',
     'hosts plan time',

@@ -21,6 +21,7 @@ const promises: ReadonlySet<string> = new Set([
 const wrappers: ReadonlySet<string> = new Set([
   'packages/cluster/src/operate/process-gauges.ts',
   'packages/cluster/src/store/origin.ts',
+  'packages/core/src/async-context.ts',
   'packages/core/src/clock.ts',
   'packages/core/src/random.ts',
   'packages/core/src/memory-limits.ts',

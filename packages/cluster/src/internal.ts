@@ -207,7 +207,7 @@ export { parseRecordRequest, recordActionOf } from './store/records/record-reque
 export { issuePath, validateSync } from './standard-schema.ts'
 export type { Validation } from './standard-schema.ts'
 export { withHeaderFallback } from './store/remote/header-fallback.ts'
-export { failSpan, inSpan } from './tracing/spans.ts'
+export { failSpan, inSpan } from './store/tracing/spans.ts'
 export { keepsOwnAddresses } from './reconcile/host-addresses.ts'
 export {
   RESHARD_SHARDS_MAX,

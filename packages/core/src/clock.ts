@@ -54,6 +54,11 @@ export interface Clock {
   watch?(work: WatchedWork): void
 }
 
+/** Formats a result of `wallNow` in ISO 8601. */
+export function isoTime(wallMs: number): string {
+  return new Date(wallMs).toISOString()
+}
+
 // The platform treats a longer delay as 0.
 const DELAY_MS_MAX = 2 ** 31 - 1
 

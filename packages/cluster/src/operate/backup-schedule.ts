@@ -3,7 +3,7 @@
 // The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
 import { QuorateError } from '@quorate/core'
 import type { Timer } from '@quorate/core'
-import { checkInteger, checkOptionNames } from '@quorate/core/internal'
+import { checkInteger, checkOptionNames, isoTime } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { within } from '@quorate/runtime/internal'
 import type { BackupOptions, BackupProgress, BackupSchedule } from '../backup/api.ts'
@@ -129,7 +129,7 @@ export class BackupScheduler {
     const { host, identity } = this.#subject
     const { clock, logger } = host
     const { signal } = this.#closed
-    const time = new Date(clock.wallNow()).toISOString().replace(/[-:]|\.\d+/g, '')
+    const time = isoTime(clock.wallNow()).replace(/[-:]|\.\d+/g, '')
     const name = `${time}-${identity.status().clusterId ?? host.cluster}.qbk`
     const beganMs = clock.now()
     const limitMs = Math.max(this.#schedule.everyMs, STALLED_MS)

@@ -86,11 +86,11 @@ test('new hosts store no backup while they are empty, and restore one without ov
 test.for([
   [
     'throws',
-    () => {
+    (): boolean => {
       throw new Error('the bucket is down')
     },
   ],
-  ['does not read the stream', () => false],
+  ['does not read the stream', (): boolean => false],
 ] as const)('a write that %s is logged, and retried with backoff', async ([, fail]) => {
   let attempts = 0
   const { stored, open } = bucket(() => ++attempts > 3 || fail())

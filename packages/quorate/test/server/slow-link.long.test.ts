@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { serveStores } from '@quorate/cluster'
 import { memoryStorage } from '@quorate/storage-memory'
 import { webSocketListener } from '@quorate/transport-ws'
-import { afterAll, beforeAll, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { TestContext } from 'vitest'
 import { QuorateError, connect, connectStore, defineStore, openStore } from '../../src/index.ts'
 import type { ClientOf, KvClient, Store } from '../../src/index.ts'
@@ -100,8 +100,8 @@ test.concurrent.for(Object.keys({ ...OF_STORE, ...OF_KEYS }))(
     const addresses = links.map(({ address }) => address)
     const [client, kv] = await Promise.all([connectStore(notes, addresses), connect(addresses)])
     context.onTestFinished(async () => void (await Promise.all([client.close(), kv.close()])))
-    context.expect(await (OF_STORE[name]?.(client) ?? OF_KEYS[name]!(kv))).toBe(TEXT.length)
-    context.expect(links[0]!.copies() + links[1]!.copies()).toBe(1)
+    expect(await (OF_STORE[name]?.(client) ?? OF_KEYS[name]!(kv))).toBe(TEXT.length)
+    expect(links[0]!.copies() + links[1]!.copies()).toBe(1)
   },
 )
 
@@ -123,6 +123,6 @@ test.concurrent('a client leaves a host that refuses its slow upload', async (co
   await client.key('refused', LONG).set(TEXT.slice(0, 10_000))
   await client.key('refused', LONG).set('')
   refusing = chosen
-  context.expect(await client.key('refused').set(TEXT.slice(0, 50_000))).toBe(50_000)
-  context.expect(refusals).toBe(1)
+  expect(await client.key('refused').set(TEXT.slice(0, 50_000))).toBe(50_000)
+  expect(refusals).toBe(1)
 })

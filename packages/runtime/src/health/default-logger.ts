@@ -1,6 +1,7 @@
 // The logger of a host that was given none: a failure in the background must not go unnoticed.
 import { silentLogger } from '@quorate/core'
 import type { Clock, LogFields, Logger, NodeId } from '@quorate/core'
+import { isoTime } from '@quorate/core/internal'
 
 declare const console: { error(format: string, ...values: readonly unknown[]): void }
 
@@ -29,7 +30,7 @@ export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now' | 'wallNow'
     if (suppressed > 0) shown.push(['suppressed', suppressed])
     suppressed = 0
     // An alarm is compared with those of other hosts.
-    if (isAlarm(fields)) shown.push(['time', new Date(clock.wallNow())])
+    if (isAlarm(fields)) shown.push(['time', isoTime(clock.wallNow())])
     // Unlike a write to the stream, the console survives a closed pipe.
     console.error('quorate: host %s: %s %O', host, escaped(message), Object.fromEntries(shown))
   }

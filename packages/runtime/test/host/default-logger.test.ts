@@ -20,7 +20,7 @@ test('the default logger prints errors and alarms, but no other warnings', () =>
   logger.warn({ alarm: 'disk' }, 'nearly full')
   logger.error({ group: 'g' }, 'stopped')
   expect(printed).toEqual([
-    "quorate: host a: nearly full { alarm: 'disk', time: 1970-01-01T00:00:00.000Z }",
+    "quorate: host a: nearly full { alarm: 'disk', time: '1970-01-01T00:00:00.000Z' }",
     "quorate: host a: stopped { group: 'g' }",
   ])
 })

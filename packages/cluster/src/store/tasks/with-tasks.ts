@@ -1,9 +1,9 @@
 // Gives a host the implementations of a store's tasks, which stay out of the definition that clients import.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
-import { SPAN_KINDS, inSpan } from '../../tracing/spans.ts'
-import type { StoreTracer } from '../../tracing/spans.ts'
-import { checkTracer } from '../../tracing/traced-client.ts'
+import { SPAN_KINDS, inSpan } from '../tracing/spans.ts'
+import type { StoreTracer } from '../tracing/spans.ts'
+import { checkTracer } from '../tracing/traced-client.ts'
 import type { StoreDefinition } from '../definition.ts'
 import { SPEC, specOf } from '../spec.ts'
 import type { StoreSpec } from '../spec.ts'

@@ -2,7 +2,7 @@
 import { requirePart } from '@quorate/core/internal'
 import { SPAN_KINDS, inSpan } from './spans.ts'
 import type { StoreTracer } from './spans.ts'
-import { STORE_NAME } from '../store/store-client.ts'
+import { STORE_NAME } from '../store-client.ts'
 
 type Call = (...args: unknown[]) => unknown
 

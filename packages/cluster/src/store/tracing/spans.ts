@@ -20,7 +20,14 @@ export interface StoreTracer {
    */
   startActiveSpan<Work extends (span: StoreSpan) => unknown>(
     name: string,
-    options: { kind: number; root?: boolean; attributes: Record<string, string | number> },
+    options: {
+      /** A `SpanKind`. */
+      kind: number
+      /** Whether the span begins a trace of its own. */
+      root?: boolean
+      /** Describe the call or the attempt. */
+      attributes: Record<string, string | number>
+    },
     work: Work,
   ): ReturnType<Work>
 }
