@@ -38,10 +38,8 @@ import { CommandLanes } from './reshard/command-lanes.ts'
 import { followingMoves } from './reshard/routes.ts'
 import type { KeyRoutes } from './reshard/routes.ts'
 import type { StoreSpec } from './spec.ts'
+import { STORE_NAME } from './tracing/spans.ts'
 import { protocolOf } from './form-protocol.ts'
-
-/** The member of a client that has the name of its store. */
-export const STORE_NAME: unique symbol = Symbol.for('@quorate/store-name')
 
 /** How long `close` waits for calls in flight. */
 const DRAIN_MS = 1_000

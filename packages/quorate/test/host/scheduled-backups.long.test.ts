@@ -3,11 +3,10 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { hashRing } from '@quorate/ring'
 import { memoryStorage } from '@quorate/storage-memory'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { expect, test, vi } from 'vitest'
 import { openStore } from '../../src/index.ts'
 import type { BackupSchedule } from '../../src/index.ts'
-
-const WAIT = { timeout: 60_000 }
 
 test.for([
   ['managed shards', () => ({ shards: 2 })],
@@ -21,7 +20,7 @@ test.for([
   const backup = { everyMs: 1_000, write }
   await using store = await openStore({ storage: memoryStorage(), ...layout(), backup })
   await store.kv.put('greeting', 'hello')
-  await vi.waitFor(() => expect(files.length).toBeGreaterThan(1), WAIT)
+  await eventuallyPasses(() => expect(files.length).toBeGreaterThan(1))
   await using target = await openStore({ storage: memoryStorage(), ...layout(), backup })
   expect(await target.kv.restore(() => Readable.from([files[0]]))).toMatchObject({ entries: 1 })
 })
@@ -38,7 +37,7 @@ test('a close aborts a backup without waiting for its write, and logs no failure
   const store = await openStore({ storage: memoryStorage(), shards: 1, backup })
   const error = vi.spyOn(store.host.logger, 'error')
   await store.kv.put('greeting', 'hello')
-  await vi.waitFor(() => expect(signal?.aborted).toBe(false), WAIT)
+  await eventuallyPasses(() => expect(signal?.aborted).toBe(false))
   await store.close()
   expect([signal?.aborted, error.mock.calls]).toEqual([true, []])
 })

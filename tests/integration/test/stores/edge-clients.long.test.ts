@@ -1,10 +1,9 @@
 // `token` against `bearerTokens`, from Node and from a Worker in the real workerd.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { connectStore, createCluster, defineStore, hostStore, serveStores } from '@quorate/cluster'
@@ -12,6 +11,7 @@ import { silentLogger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
+import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { bearerTokens, webSocketDialer, webSocketListener } from '@quorate/transport-ws'
 import { build } from 'esbuild'
@@ -54,7 +54,7 @@ async function served(): Promise<string> {
 
 /** Bundles a Worker with Wrangler's conditions, starts it, and resolves with its URL. */
 async function startWorker(contents: string, flags: readonly string[]): Promise<string> {
-  const cwd = await mkdtemp(join(tmpdir(), 'quorate-workerd-'))
+  const cwd = temporaryDirectory().path
   await build({
     stdin: { contents, resolveDir: import.meta.dirname },
     outfile: join(cwd, 'worker.js'),
@@ -82,7 +82,7 @@ async function startWorker(contents: string, flags: readonly string[]): Promise<
   onTestFinished(async () => {
     // The command of the npm package starts the program as its child.
     process.kill(-worker.pid!, 'SIGKILL')
-    await rm(cwd, { recursive: true })
+    await once(worker, 'exit')
   })
   const [line] = (await once(worker.stdio[3] as Readable, 'data')) as [Buffer]
   return `http://127.0.0.1:${(JSON.parse(String(line)) as { port: number }).port}`
@@ -110,7 +110,7 @@ test('connectStore of the single package sends no token to a port that is only u
   const stop = new AbortController()
   const options = { dialer: webSocketDialer(), token: TOKEN, signal: stop.signal }
   const connecting = connectStore(votes, address, options).catch(() => {})
-  await expect.poll(() => offered.length, { timeout: 30_000 }).toBeGreaterThan(2)
+  await expect.poll(() => offered.length).toBeGreaterThan(2)
   stop.abort()
   await connecting
   expect(new Set(offered)).toEqual(new Set([undefined]))

@@ -1,12 +1,11 @@
 // Work that many callers share must not run in the `AsyncLocalStorage` context of one of them.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { raft } from '@quorate/raft'
 import { replicate } from '@quorate/runtime'
+import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { connectStore, defineStore, openStore, withTasks } from 'quorate'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 
 const REQUESTS = 20
 const context = new AsyncLocalStorage<string>()
@@ -40,7 +39,7 @@ const jobs = defineStore({
 })
 
 test('no function or callback of the application runs in the context of an unrelated request', async () => {
-  const data = await mkdtemp(join(tmpdir(), 'quorate-context-'))
+  const data = temporaryDirectory().path
   const logger = { debug() {}, info() {}, warn() {}, error: () => note('logger') }
   const stores = [withTasks(jobs, { work: () => note('task') })]
   const store = await openStore({
@@ -51,7 +50,7 @@ test('no function or callback of the application runs in the context of an unrel
     stores,
     host: { logger },
   })
-  onTestFinished(() => store.close().then(() => rm(data, { recursive: true })))
+  onTestFinished(() => store.close())
   const group = await replicate(store.host, {
     group: 'counter',
     consensus: raft(),
@@ -89,8 +88,8 @@ test('no function or callback of the application runs in the context of an unrel
   }
   for (let at = 0; at < REQUESTS; at++)
     expect(await context.run(`request ${at}`, request, at)).toBe(`request ${at}`)
-  await vi.waitFor(() => expect(runs.get('outcome')).toBe(REQUESTS), { timeout: 30_000 })
-  await vi.waitFor(() => expect(seen.size).toBe(14), { timeout: 30_000 })
+  await eventuallyPasses(() => expect(runs.get('outcome')).toBe(REQUESTS))
+  await eventuallyPasses(() => expect(seen.size).toBe(14))
   stop.abort()
   await Promise.all([following, consumer.close()])
 

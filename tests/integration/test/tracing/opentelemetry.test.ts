@@ -8,8 +8,9 @@ import {
 } from '@opentelemetry/sdk-trace-base'
 import type { ReadableSpan } from '@opentelemetry/sdk-trace-base'
 import { memoryStorage } from '@quorate/storage-memory'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { connectStore, defineStore, openStore, tracedClient, withTasks } from 'quorate'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 
 const exporter = new InMemorySpanExporter()
 const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
@@ -64,7 +65,7 @@ test('calls are children of their request, and each attempt of a task has a trac
       await expect(client.key('secret').refuse()).rejects.toMatchObject({ code: 'REFUSED' })
       span.end()
     })
-  await vi.waitFor(() => expect(named('charge orders')).toHaveLength(2), { timeout: 30_000 })
+  await eventuallyPasses(() => expect(named('charge orders')).toHaveLength(2))
 
   const idsOf = (name: string) => named(name).map((span) => span.spanContext().spanId)
   const parentsOf = (name: string) => named(name).map((span) => span.parentSpanContext?.spanId)

@@ -32,6 +32,9 @@ export interface StoreTracer {
   ): ReturnType<Work>
 }
 
+/** The member of a client that has the name of its store. */
+export const STORE_NAME: unique symbol = Symbol.for('@quorate/store-name')
+
 /** The values of `SpanKind`, which the specification fixes. */
 export const SPAN_KINDS = { client: 2, consumer: 4 } as const
 /** `SpanStatusCode.ERROR`. */

@@ -1,8 +1,7 @@
 // Spans for the calls of a custom store. A client without this wrapper spends nothing on tracing.
 import { requirePart } from '@quorate/core/internal'
-import { SPAN_KINDS, inSpan } from './spans.ts'
+import { SPAN_KINDS, STORE_NAME, inSpan } from './spans.ts'
 import type { StoreTracer } from './spans.ts'
-import { STORE_NAME } from '../store-client.ts'
 
 type Call = (...args: unknown[]) => unknown
 
