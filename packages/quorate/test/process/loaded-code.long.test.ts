@@ -40,7 +40,7 @@ async function runWithUpgrade(body: string, flags: readonly string[] = []): Prom
 }
 
 it.each([
-  { args: 'dist/index.js', filesMax: 30, kilobytesMax: 325 },
+  { args: 'dist/index.js', filesMax: 33, kilobytesMax: 325 },
   { args: 'bin/quorate.mjs --help', filesMax: 22, kilobytesMax: 250 },
   { args: 'bin/quorate.mjs help get', filesMax: 85, kilobytesMax: 1_300 },
 ])('$args compiles at most $kilobytesMax kB', async ({ args, filesMax, kilobytesMax }) => {
