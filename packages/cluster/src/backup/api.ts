@@ -101,7 +101,8 @@ export interface BackupSchedule {
   /**
    * Stores a backup where it survives the hosts, and resolves once it is durable.
    *
-   * It must read the whole stream. If it throws, the backup does not count, and is retried.
+   * It must read the whole stream. If it throws, the backup does not count, and is retried. The same applies
+   * if it neither reads nor returns for `everyMs`, and at least ten minutes.
    */
   readonly write: (stream: AsyncIterable<Uint8Array>, backup: ScheduledBackup) => Promise<unknown>
 }

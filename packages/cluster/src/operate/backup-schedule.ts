@@ -3,7 +3,7 @@
 // The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
 import { QuorateError } from '@quorate/core'
 import type { Timer } from '@quorate/core'
-import { checkInteger, checkOptionNames, isoTime } from '@quorate/core/internal'
+import { backoffMs, checkInteger, checkOptionNames, isoTime } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { within } from '@quorate/runtime/internal'
 import type { BackupOptions, BackupProgress, BackupSchedule } from '../backup/api.ts'
@@ -13,11 +13,14 @@ const CHECK_EVERY_MS = 1_000
 const RETRY_MS = { first: 1_000, max: 300_000 }
 /** How often a cluster without data is read again. */
 const EMPTY_MS = 10_000
-/** The first data may be the start of a restore, which gets this long. The alert waits an hour for a first backup. */
+/**
+ * The longest wait between a new cluster's first data and its first backup, since that data may be the start of a restore.
+ * It is below the hour after which `QuorateBackupOld` fires.
+ */
 const FIRST_BACKUP_MS = 1_800_000
 /** A backup that has read nothing for this long, and for a period, has failed. */
 const STALLED_MS = 600_000
-/** The backup of a cluster without data is smaller. */
+/** A backup of more bytes than this is taken to have data, so that the check need not read it to its end. */
 const EMPTY_BYTES_MAX = 1_048_576
 
 /** The store that is backed up. */
@@ -46,8 +49,8 @@ export class BackupScheduler {
   readonly #closed = new AbortController()
   #timer: Timer | undefined
   #failures = 0
-  /** `new` until this host has seen data in a cluster that was empty, or that it has just created. */
-  #data: 'unknown' | 'new' | 'seen' = 'unknown'
+  /** What this host has last found while it waited for the first backup. */
+  #data: 'unknown' | 'none' | 'found' = 'unknown'
 
   constructor(subject: BackupSubject, schedule: BackupSchedule) {
     this.#subject = subject
@@ -80,21 +83,24 @@ export class BackupScheduler {
     if (!(await this.#isLeader()) || !this.#isDue()) return CHECK_EVERY_MS
     const { everyMs } = this.#schedule
     const isFirst = this.#subject.identity.record.backup === undefined
-    const delayMs = isFirst && this.#data !== 'seen' ? await this.#firstDelayMs() : 0
+    const delayMs = isFirst && this.#data !== 'found' ? await this.#firstDelayMs() : 0
     if (delayMs > 0) return Math.min(everyMs, delayMs)
     await this.#backUp()
     // Another host may have recorded the time, and this one may not know it yet.
     return everyMs
   }
 
-  /** A restart does not begin the wait for a restore again, or frequent restarts would prevent the first backup. */
+  /**
+   * The time until a cluster without a backup is checked again; 0 to back it up now. A host that restarts with data does not
+   * wait, because frequent restarts would otherwise prevent the first backup.
+   */
   async #firstDelayMs(): Promise<number> {
     if (await this.#isEmpty()) {
-      this.#data = 'new'
+      this.#data = 'none'
       return EMPTY_MS
     }
-    const isNew = this.#data === 'new' || (await this.#subject.identity.decided) === 'bootstrap'
-    this.#data = 'seen'
+    const isNew = this.#data === 'none' || (await this.#subject.identity.decided) === 'bootstrap'
+    this.#data = 'found'
     return isNew ? FIRST_BACKUP_MS : 0
   }
 
@@ -153,8 +159,8 @@ export class BackupScheduler {
       const writing = Promise.resolve(this.#schedule.write(stream(), { name, signal }))
       const leftMs = (): number => readMs + limitMs - clock.now()
       while ((await within(clock, writing, leftMs(), { signal })) === 'late') {
-        const message = `write has made no progress for ${limitMs} ms`
-        if (leftMs() <= 0) throw new QuorateError('TIMEOUT', message)
+        if (leftMs() <= 0)
+          throw new QuorateError('TIMEOUT', `write has made no progress for ${limitMs} ms`)
       }
       await writing
     } finally {
@@ -181,7 +187,7 @@ export class BackupScheduler {
   #retry(error: unknown): void {
     if (this.#closed.signal.aborted) return
     const maxMs = Math.min(this.#schedule.everyMs, RETRY_MS.max)
-    const retryMs = Math.min(maxMs, RETRY_MS.first * 2 ** this.#failures++)
+    const retryMs = backoffMs(this.#failures++, RETRY_MS.first, maxMs)
     this.#subject.host.logger.error({ alarm: 'backup', error, retryMs }, 'a backup has failed')
     this.#checkAfter(retryMs)
   }

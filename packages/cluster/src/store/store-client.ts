@@ -258,12 +258,10 @@ export class ShardCalls {
     protocolOf(this.#spec).queryKey(undefined)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
     const query = async (name: string, ...args: unknown[]): Promise<unknown[]> =>
-      this.#active.run(() =>
-        Promise.all(
-          Array.from({ length: this.shards }, (_, shard) =>
-            this.#timed(name, shard, undefined, () =>
-              this.#sessionOf(shard).query(name, args, options),
-            ),
+      Promise.all(
+        Array.from({ length: this.shards }, (_, shard) =>
+          this.#timed(name, shard, undefined, () =>
+            this.#sessionOf(shard).query(name, args, options),
           ),
         ),
       )

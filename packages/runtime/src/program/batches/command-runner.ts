@@ -224,15 +224,15 @@ export class CommandRunner {
   }
 
   /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
-  #admit(caller: Caller, before: Savepoint, extra: number, isTimed?: boolean): void {
+  #admit(caller: Caller, before: Savepoint, extra: number, mayExceedQuota?: boolean): void {
     checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
-    this.#reserve(extra, caller.bytesMax !== undefined, isTimed)
+    this.#reserve(extra, caller.bytesMax !== undefined, mayExceedQuota)
   }
 
   /** Throws unless the growth of the batch fits the quota. */
-  #reserve(extra: number = 0, isLimitedUser?: boolean, isTimed: boolean = false): void {
+  #reserve(extra: number = 0, isLimitedUser?: boolean, mayExceedQuota: boolean = false): void {
     const { checkGrowth, checkOutcomeGrowth = checkGrowth } = this.#context
-    const check: typeof checkGrowth = isTimed ? checkOutcomeGrowth : checkGrowth
+    const check: typeof checkGrowth = mayExceedQuota ? checkOutcomeGrowth : checkGrowth
     try {
       check?.(this.writes.growth + extra, isLimitedUser)
     } catch (error) {
