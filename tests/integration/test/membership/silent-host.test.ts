@@ -65,7 +65,9 @@ test('a blocked event loop is printed with its time', async () => {
   const now = world.clock.now.bind(world.clock)
   vi.spyOn(world.clock, 'now').mockImplementation(() => now() + 2_000)
   await world.clock.advance(1_000)
-  expect(printed).toContainEqual(expect.stringContaining('the event loop was blocked'))
+  expect(printed).toContainEqual(
+    expect.stringMatching(/the event loop was blocked[^]*time: '\d{4}-/),
+  )
 })
 
 test('a failed dial is added to a refusal, and a connection clears both', async () => {
