@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"time"
 
-	// The paths in a GOPATH build of etcd 3.4.
+	// The paths in a GOPATH build of etcd 3.5.
+	"go.etcd.io/etcd/api/version"
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
-	"go.etcd.io/etcd/version"
 )
 
 type request struct {
