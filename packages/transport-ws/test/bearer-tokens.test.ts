@@ -1,11 +1,11 @@
-// Fixed tokens as the authentication of a listener.
+// Tests `bearerTokens`, which authenticates the clients of a listener with fixed tokens.
 import type { IncomingMessage } from 'node:http'
 import { expect, it } from 'vitest'
 import { bearerTokens } from '../src/index.ts'
 
 const [first, second] = ['0123456789abcdef', 'fedcba9876543210']
 
-it('identifies a client by its exact token, and refuses every other header', () => {
+it('bearerTokens identifies a client by its exact token and refuses any other Authorization header', () => {
   const authenticate = bearerTokens({ operator: `${first}\n`, viewer: second })
   const identityOf = (authorization?: string) =>
     authenticate({ headers: { authorization } } as IncomingMessage)
@@ -23,13 +23,13 @@ it('identifies a client by its exact token, and refuses every other header', () 
 })
 
 it.each([
-  ['an unset variable', { operator: undefined }, 'got undefined'],
+  ['an undefined token', { operator: undefined }, 'got undefined'],
   ['an empty token', { operator: '' }, 'at least 16'],
   ['a short token', { operator: first.slice(1) }, 'at least 16'],
-  ['a shared token', { operator: first, viewer: first }, 'its own token'],
-  ['no identity', {}, '{ operator: token }'],
-  ['a token without an identity', first as never, '{ operator: token }'],
-])('rejects %s with INVALID_OPTIONS', (_, tokens, text) => {
+  ['two identities with the same token', { operator: first, viewer: first }, 'its own token'],
+  ['an empty token map', {}, '{ operator: token }'],
+  ['a string instead of a token map', first as never, '{ operator: token }'],
+])('bearerTokens rejects %s with INVALID_OPTIONS', (_, tokens, text) => {
   expect(() => bearerTokens(tokens)).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTIONS', message: expect.stringContaining(text) }),
   )

@@ -1,4 +1,5 @@
-// User callbacks that throw, return a value outside their declared type, or close their transport or listener.
+// Tests user callbacks that throw, return a value of the wrong type, or close the transport or
+// listener that called them.
 import type { PeerCertificate } from 'node:tls'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
@@ -10,10 +11,11 @@ import { Caller, closeHosts, context, host, Log } from './rig.ts'
 afterEach(closeHosts)
 
 test.each(['acceptor', 'dialer'])(
-  'a certificate is refused if identify of the %s throws',
+  'a certificate is refused if the identify callback of the %s throws',
   async (role) => {
     const ca = await authority('the authority')
-    // Throws for a certificate without a `hosts.test` name, which includes every certificate issued here.
+    // This callback throws unless the certificate has a name under `hosts.test`. No certificate in
+    // this test has such a name.
     const identify = ({ subjectaltname }: PeerCertificate): string | undefined =>
       /DNS:(\w+)\.hosts\.test/.exec(subjectaltname ?? '')![1]
     const tlsOf = async (id: string) => ({
@@ -33,8 +35,8 @@ test.each<[string, () => unknown, string]>([
   ['returns null', () => null, 'UNAUTHORIZED'],
   ['returns false', () => false, 'UNAUTHORIZED'],
   ['rejects with a string', () => Promise.reject('expired'), 'UNAVAILABLE'],
-  ['rejects with nothing', () => Promise.reject(), 'UNAVAILABLE'],
-])('a client is refused at once if authenticate %s', async (_name, authenticate, code) => {
+  ['rejects without a reason', () => Promise.reject(), 'UNAVAILABLE'],
+])('a client is refused immediately if authenticate %s', async (_name, authenticate, code) => {
   const listener = webSocketListener({ authenticate: authenticate as () => undefined })
   onTestFinished(() => listener.close())
   await listener.start(context('a'), () => new Caller())
@@ -45,7 +47,7 @@ test.each<[string, () => unknown, string]>([
   })
 })
 
-test('a listener that is closed when a check ends a connection leaves no timer', async () => {
+test('a listener that is closed by a callback during a liveness check leaves no pending timer', async () => {
   const clock = new ManualClock(setImmediate)
   const listener = webSocketListener()
   await listener.start(context('a', { clock }), () => ({
@@ -59,7 +61,7 @@ test('a listener that is closed when a check ends a connection leaves no timer',
   expect(clock.pending).toBe(0)
 })
 
-test('a transport that is closed when a check ends a connection leaves no timer', async () => {
+test('a transport that is closed by a callback during a liveness check leaves no pending timer', async () => {
   const clock = new ManualClock(setImmediate)
   const a = webSockets({ listen: 0, peers: { b: '' } })
   const states = new Log()

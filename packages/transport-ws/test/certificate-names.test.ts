@@ -1,5 +1,4 @@
-// Which certificate a host dials with, and which host a certificate identifies. The tests wait for either success or
-// refusal, so a failure does not hang.
+// Tests which host a certificate identifies, and which certificate a host presents when it dials.
 import type { PeerCertificate } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
 import { speaksFor } from '../src/tls.ts'
@@ -14,11 +13,14 @@ test.each([
   ['URI:quorate://c/b, DNS:z', true],
   ['URI:quorate://c/z, DNS:b', false],
   ['URI:quorate://other/b, DNS:b', false],
-])('whether %s names host b of cluster c', (subjectaltname, isNamed) => {
-  expect(speaksFor({ subjectaltname } as PeerCertificate, 'c', 'b', undefined)).toBe(isNamed)
-})
+])(
+  'speaksFor decides whether a certificate for "%s" identifies host b of cluster c',
+  (subjectaltname, isNamed) => {
+    expect(speaksFor({ subjectaltname } as PeerCertificate, 'c', 'b', undefined)).toBe(isNamed)
+  },
+)
 
-test('a host dials with the certificate of its last reload', async () => {
+test('a host dials with the most recently reloaded certificate', async () => {
   const ca = await authority('the authority')
   const tlsOf = async (id: string) => ({
     ca: ca.cert,
@@ -28,6 +30,7 @@ test('a host dials with the certificate of its last reload', async () => {
   const b = await host('b', { tls: await tlsOf('another') })
   b.transport.reload({ tls: await tlsOf('b') })
   b.transport.setPeer('a', a.url)
+  // Wait for either success or refusal, so that a failing test does not hang.
   await Promise.race([
     b.inbox.until('a reachable'),
     b.log.until((lines) => lines.some((line) => line.includes('handshake failed'))),

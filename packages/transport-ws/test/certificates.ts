@@ -7,7 +7,7 @@ x509.cryptoProvider.set(webcrypto as never)
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 const DAY = 86_400_000
 
-/** A certificate and its key as PEM. */
+/** A certificate and its private key, both in PEM format. */
 export interface Credentials {
   readonly cert: string
   readonly key: string
@@ -115,7 +115,7 @@ export async function authority(name: string): Promise<Authority> {
   }
 }
 
-/** A self-signed certificate. */
+/** Creates a self-signed certificate. */
 export async function selfSigned(claims: Claims): Promise<Credentials> {
   const pair = await keys()
   const issued = await x509.X509CertificateGenerator.createSelfSigned({

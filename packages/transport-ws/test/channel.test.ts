@@ -1,5 +1,5 @@
-// An authenticated peer that sends malformed messages, goes silent or floods the host. The host closes the connection or
-// limits its frames, and other peers are unaffected.
+// Tests how a host treats a connected peer that sends malformed messages, goes silent or floods the
+// host. The host must disconnect or slow down that peer without affecting other peers.
 import { resolveLimits } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, describe, expect, test, vi } from 'vitest'
@@ -20,7 +20,10 @@ import { bytes, closeHosts, cluster, context, host, text, type TestHost } from '
 
 afterEach(closeHosts)
 
-/** Connects to `a` as a peer without a secret. Uses a raw socket, so that a test can write any bytes or stop reading. */
+/**
+ * Connects to host `a` as the peer `id`, without a secret. The connection is a raw socket, so that
+ * a test can write arbitrary bytes or stop reading.
+ */
 async function peer(a: TestHost, id: string): Promise<RawSocket> {
   const identity = { context: context(id), instance: drawInstance(), keys: () => [] }
   const handshake = new Handshake(identity, 'a', { checkPeer() {}, admit() {} })
@@ -54,31 +57,38 @@ function payloadLength(data: Buffer): { start: number; end: number } | undefined
   return data.length < 4 ? undefined : { start: 4, end: 4 + data.readUInt16BE(2) }
 }
 
-describe('a malformed message closes the connection:', () => {
+describe('a host closes the connection of a peer that sends', () => {
   const cases: [string, Buffer][] = [
     ['an empty message', frame('')],
     ['a text message', frame('\u0010\u0001a', { opcode: 1 })],
-    ['an unknown kind', frame(Uint8Array.of(99, 1, 65))],
-    ['a batch without a frame', frame(Uint8Array.of(kind.fast))],
+    ['a message of an unknown kind', frame(Uint8Array.of(99, 1, 65))],
+    ['a batch with no frames', frame(Uint8Array.of(kind.fast))],
     ['a truncated frame', frame(Uint8Array.of(kind.fast, 5, 65))],
-    ['a good frame and a bad one', frame(Uint8Array.of(kind.fast, 1, 65, 9, 66))],
+    [
+      'a valid frame followed by a truncated frame in one message',
+      frame(Uint8Array.of(kind.fast, 1, 65, 9, 66)),
+    ],
     ['two frames in a bulk message', frame(Uint8Array.of(kind.bulk, 1, 65, 1, 66))],
     [
-      'bulk frames that wait for no confirmation',
+      'bulk frames without waiting for confirmations',
       Buffer.concat(Array.from({ length: 100 }, () => frame(Uint8Array.of(kind.bulk, 1, 65)))),
     ],
-    ['a confirmation without a bulk frame in flight', frame(Uint8Array.of(kind.bulkArrived))],
-    ['a sealed message without a secret', frame(Uint8Array.of(kind.fast | SEALED, 1, 65))],
-    ['a second hello', frame(Uint8Array.of(kind.hello, 0))],
-    ['a frame over the limit', frame(Uint8Array.of(kind.fast, 0xff, 0xff, 0xff, 0x7f))],
-    ['a message over the limit', frame('', { length: 20_000_000 })],
+    ['a confirmation when no bulk frame is in flight', frame(Uint8Array.of(kind.bulkArrived))],
+    [
+      'a message marked as authenticated when no secret is configured',
+      frame(Uint8Array.of(kind.fast | SEALED, 1, 65)),
+    ],
+    ['a hello message after the handshake', frame(Uint8Array.of(kind.hello, 0))],
+    ['a frame over the size limit', frame(Uint8Array.of(kind.fast, 0xff, 0xff, 0xff, 0x7f))],
+    ['a message over the size limit', frame('', { length: 20_000_000 })],
   ]
   test.each(cases)('%s', async (_name, message) => {
     const a = await host('a', { peers: { b: '' } })
     const b = await peer(a, 'b')
     b.socket.write(message)
     await a.inbox.until('b unreachable')
-    // A partly malformed message delivers none of its frames.
+    // The valid frame in a partly malformed message must not be delivered. Only the case with 100
+    // bulk frames delivers some frames (`b:A`) before the connection closes.
     const told = a.inbox.lines.filter((line) => line !== 'b:A')
     expect(told).toEqual(['b reachable', 'b unreachable'])
     expect(a.inbox.lines.length - told.length).toBeLessThanOrEqual(8)
@@ -86,7 +96,7 @@ describe('a malformed message closes the connection:', () => {
   })
 })
 
-test('a silent peer is disconnected after three checks, and not before', async () => {
+test('a silent peer is disconnected after exactly three failed liveness checks', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '' } }, { clock })
   const b = await peer(a, 'b')
@@ -108,7 +118,7 @@ const limits = resolveLimits({
   sendQueueBytesMax: 2_000_000,
 })
 
-test('a peer that does not read fills only its own queue and is disconnected, without delaying other peers', async () => {
+test('a peer that stops reading is disconnected and does not delay frames to other peers', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '', c: '' } }, { clock, limits })
   const b = await peer(a, 'b')
@@ -121,14 +131,14 @@ test('a peer that does not read fills only its own queue and is disconnected, wi
     const outcome = a.transport.send('b', new Uint8Array(50_000))
     if (outcome === 'queued') queuedBytes += 50_000
     full = outcome === 'dropped' ? full + 1 : 0
-    // Every frame to the other peer goes through, however full the slow one's queue is.
+    // Frames to `c` must be delivered even when the send queue for `b` is full.
     expect(a.transport.send('c', bytes(`${round}`))).toBe('queued')
     await c.inbox.until(`a:${round}`)
   }
   expect(queuedBytes).toBeLessThan(64_000_000)
   for (let check = 0; check < 4; check++) {
     clock.advance(3_000)
-    // c answers pings. Wait for its next frame, by which time its pong has arrived.
+    // Wait for a frame from `c`, to give its pong time to arrive before the next liveness check.
     c.transport.send('a', bytes(`alive ${check}`))
     await a.inbox.until(`c:alive ${check}`)
   }
@@ -137,7 +147,7 @@ test('a peer that does not read fills only its own queue and is disconnected, wi
   b.socket.destroy()
 })
 
-test('a peer that floods is read no faster than its frames are handled, and others get through', async () => {
+test('a peer that floods a host does not block frames between that host and other peers', async () => {
   const [a, b, c] = await cluster(['a', 'b', 'c'], {}, { limits })
   for (const other of ['b', 'c']) await a!.inbox.until(`${other} reachable`)
   await b!.inbox.until('a reachable')
@@ -162,7 +172,7 @@ test('a peer that floods is read no faster than its frames are handled, and othe
   expect(refused).toBeGreaterThan(0)
 })
 
-test('a bulk frame waits until the previous one is confirmed, but fast frames do not wait', async () => {
+test('a bulk frame waits until the previous bulk frame is confirmed, but fast frames do not wait', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await peer(a, 'b')
   let received = ''
@@ -196,7 +206,7 @@ test('an unreachable peer does not block frames to other peers', async () => {
   await b.inbox.until('a:999')
 })
 
-test('one connection carries both directions', async () => {
+test('a single connection between two hosts carries frames in both directions', async () => {
   const [a, b] = await cluster(['a', 'b'])
   await a!.inbox.until('b reachable')
   await b!.inbox.until('a reachable')
@@ -229,14 +239,15 @@ test('a handler that closes the transport receives no further frames of the same
   expect(heard).toEqual(['0'])
 })
 
-test('a second connection from a connected peer is refused, and the existing connection is checked immediately', async () => {
+test('a second connection from a connected peer is refused and triggers a ping on the first connection', async () => {
   const clock = new ManualClock(setImmediate)
   const b = await host('b', { peers: { a: '' } })
   const hellos = vi.spyOn(Handshake.prototype, 'receive')
   const a = await host('a', { peers: { b: b.url } }, { clock })
   clock.advance(0)
   await a.inbox.until('b reachable')
-  // The second handshake message is b's hello, which contains b's instance ID.
+  // Take the instance ID of `b` from its hello, which is the second handshake message. Reusing this
+  // ID makes the second connection appear to come from the same process.
   const { hello } = decodeHandshake(hellos.mock.calls[1]![0]) as { hello: Hello }
   hellos.mockRestore()
   const doubts = vi.spyOn(Channel.prototype, 'doubt')

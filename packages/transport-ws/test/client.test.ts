@@ -1,4 +1,4 @@
-// Clients over WebSocket: both ends, in Node and through the platform's own WebSocket.
+// Tests client connections over WebSocket: the listener, the Node dialer and the browser dialer.
 import { isQuorateError, type ClientDialer, type Connection } from '@quorate/core'
 import { WebSocket } from 'ws'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -14,7 +14,7 @@ const platform = globalThis as { WebSocket?: unknown }
 const before = platform.WebSocket
 
 beforeAll(async () => {
-  // Node 20 has no WebSocket of its own; that of `ws` has the same interface.
+  // Node 20 has no global WebSocket, so use the class from `ws`, which has the same interface.
   platform.WebSocket = WebSocket
   listener = webSocketListener({ port: 0 })
   await listener.start(context('a'), (connection) => {
@@ -33,8 +33,8 @@ afterAll(async () => {
 })
 
 /**
- * Makes these globals throw, as in a browser, when called as a method of another object. Returns a function that restores
- * them.
+ * Makes the named global functions throw when they are called as methods of another object, as they
+ * do in browsers. Returns a function that restores the originals.
  */
 function asInBrowser(...names: ('queueMicrotask' | 'setTimeout' | 'clearTimeout')[]): () => void {
   const kept = names.map((name) => [name, globalThis[name]] as const)
@@ -48,7 +48,7 @@ function asInBrowser(...names: ('queueMicrotask' | 'setTimeout' | 'clearTimeout'
   return () => Object.assign(globalThis, Object.fromEntries(kept))
 }
 
-describe('a listener with authenticate', () => {
+describe('a listener with an authenticate callback', () => {
   const named = webSocketListener({
     port: 0,
     authenticate: async ({ headers: { authorization } }) => {
@@ -73,7 +73,7 @@ describe('a listener with authenticate', () => {
     connection.close()
   }
 
-  test('sets the identity of the connection', async () => {
+  test('sets connection.identity to the result of the callback', async () => {
     await dial({ authorization: 'ada' })
     expect(identities).toEqual(['ada'])
   })
@@ -82,7 +82,7 @@ describe('a listener with authenticate', () => {
     [undefined, 'UNAUTHORIZED'],
     [{ authorization: 'bob' }, 'UNAUTHORIZED'],
     [{ authorization: 'broken' }, 'UNAVAILABLE'],
-  ])('refuses %j with %s', async (headers, code) => {
+  ])('refuses a client whose headers are %j, and the dial fails with %s', async (headers, code) => {
     const seen = identities.length
     await expect(dial(headers)).rejects.toMatchObject({ code })
     expect(identities).toHaveLength(seen)
@@ -136,7 +136,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     }
   })
 
-  test('the server ends a connection with a reason', async () => {
+  test('the client receives the close reason when the server closes the connection', async () => {
     const client = new Caller()
     await dialer().dial(address, client)
     await client.until('welcome')
@@ -146,7 +146,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     expect(client.lines).toEqual(['welcome', 'closed: enough'])
   })
 
-  test('dial rejects with a typed error for a closed port, an invalid address and an abort', async () => {
+  test('dial rejects with a typed error if the port is closed, the address is invalid or the dial is aborted', async () => {
     const code = async (promise: Promise<unknown>): Promise<unknown> => {
       const error = await promise.catch((cause: unknown) => cause)
       return isQuorateError(error) ? error.code : error
@@ -204,11 +204,11 @@ describe('a browser client that sends faster than its link allows', () => {
     return { clock, connection }
   }
 
-  test('drains its queue without a further call of send', async () => {
+  test('drains its queue without another call to send', async () => {
     const { clock } = await sending()
     const socket = SlowSocket.last
     expect(socket.sentBytes).toBeLessThan(1_300_000)
-    // 8 Mbit/s, for ten times as long as 3 MB take.
+    // Simulate an 8 Mbit/s link for 30 seconds. The 3 MB of frames need only 3 seconds.
     for (let passedMs = 0; passedMs < 30_000; passedMs += 10) {
       socket.take(10_000)
       clock.advance(10)
@@ -218,7 +218,7 @@ describe('a browser client that sends faster than its link allows', () => {
     expect(clock.pending).toBe(0)
   })
 
-  test('sends a frame that was queued while an earlier frame still filled the socket', async () => {
+  test('sends a frame that was queued while an earlier frame still filled the socket buffer', async () => {
     const { clock, connection } = await sending(1, 2_000_000)
     const socket = SlowSocket.last
     clock.advance(50)
@@ -231,16 +231,16 @@ describe('a browser client that sends faster than its link allows', () => {
     expect(socket.sentBytes).toBeGreaterThan(sentBytes)
   })
 
-  test('leaves no timer if the connection closes while frames are queued', async () => {
+  test('leaves no pending timer if the connection closes while frames are queued', async () => {
     const { clock } = await sending()
-    // A socket that was closed keeps what it had buffered.
+    // As in a browser, `bufferedAmount` stays above zero after the socket has closed.
     SlowSocket.last.onclose?.({ code: 1006, reason: '' })
     clock.advance(10)
     expect(clock.pending).toBe(0)
   })
 })
 
-test('closing the listener ends its connections', async () => {
+test('closing a listener closes its client connections', async () => {
   const other = webSocketListener({ port: 0 })
   await other.start(context('a'), () => new Caller())
   const client = new Caller()

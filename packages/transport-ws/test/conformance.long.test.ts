@@ -14,7 +14,10 @@ import {
   type WebSocketsOptions,
 } from '../src/index.ts'
 
-/** Gives each host an HTTP server that outlives its restarts, so that all addresses are known in advance. */
+/**
+ * Creates a harness that gives each host its own HTTP server. The server keeps running when the
+ * host restarts, so all addresses are known in advance.
+ */
 function harness(options: WebSocketsOptions): TransportHarness {
   return {
     async create(hosts) {
@@ -58,7 +61,7 @@ transportConformance({
   ...harness({ secret: 'thirty-two characters of a secret' }),
 })
 
-/** A port that was free a moment ago. */
+/** Returns a port that was free a moment ago. */
 async function freePort(): Promise<number> {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

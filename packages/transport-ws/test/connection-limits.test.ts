@@ -1,4 +1,4 @@
-// Connection limits count open connections only: closing a connection frees its slot.
+// Tests how a listener counts connections against its limits and shares the limits among users.
 import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -7,7 +7,10 @@ import { webSocketListener } from '../src/index.ts'
 import { raw, upgradeRequest } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
-/** Requests an upgrade. Returns the socket if the server responded, or `undefined` if the server closed it. */
+/**
+ * Requests an upgrade. Returns the socket if the server responded, or `undefined` if the server
+ * closed it.
+ */
 async function admitted(port: number): Promise<Socket | undefined> {
   const { socket, closed, received } = await raw(port)
   socket.write(upgradeRequest())
@@ -44,9 +47,9 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
   },
 )
 
-// Only Linux has a second address on the loopback by default.
+// This test needs the second loopback address 127.0.0.2, which only Linux has by default.
 test.skipIf(process.platform !== 'linux')(
-  'connections from one port to two addresses each have their own deadline',
+  'connections from one client port to two addresses of a listener have separate handshake timeouts',
   async () => {
     const clock = new ManualClock(setImmediate)
     const listener = webSocketListener({ port: 0, host: '0.0.0.0' })
@@ -71,7 +74,7 @@ test.skipIf(process.platform !== 'linux')(
 )
 
 test.each(['connectionsMax', 'connectionsPerAddressMax'])(
-  'a user who has reached %s loses a connection to another user, but not to an unauthenticated client',
+  'when one user has filled %s, another user can evict one of the connections, but an unauthenticated client cannot',
   async (limit) => {
     const identities = ['bob 1', 'bob 2', 'bob 3', undefined, 'ann 1', 'bob 4']
     const listener = webSocketListener({
@@ -104,7 +107,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
   },
 )
 
-test('above the connection limit, a new socket evicts the oldest silent socket', async () => {
+test('when too many sockets above the connection limit are waiting to authenticate, the oldest is closed', async () => {
   const listener = webSocketListener({ port: 0, connectionsMax: 1, authenticate: () => undefined })
   await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => new Caller())
   try {

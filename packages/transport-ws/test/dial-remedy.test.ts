@@ -1,4 +1,4 @@
-// A client whose TLS options are wrong is told the remedy.
+// Tests that a client with the wrong TLS options gets an error that explains how to fix them.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { defaultLimits, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
@@ -26,7 +26,10 @@ test.each<[string, object | undefined, string]>([
   ['wss', { caFile: 'ca.crt' }, 'not their paths'],
   ['wss', { ca: 'ca.crt' }, 'not their paths'],
   ['wss', { cert: 'ada.crt', key: 'ada.key' }, 'not their paths'],
-])('a dial over %s with tls %j says "%s"', async (scheme, tls, remedy) => {
-  const address = `${scheme}://127.0.0.1:${listener.port}`
-  await expect(webSocketDialer({ tls }).dial(address, new Caller())).rejects.toThrow(remedy)
-})
+])(
+  'dialing a TLS listener over %s with tls set to %j fails with the hint "%s"',
+  async (scheme, tls, remedy) => {
+    const address = `${scheme}://127.0.0.1:${listener.port}`
+    await expect(webSocketDialer({ tls }).dial(address, new Caller())).rejects.toThrow(remedy)
+  },
+)

@@ -1,4 +1,4 @@
-// The time limit of a dial, for peers and clients, with an address and with a name.
+// Tests how dial timeouts and DNS lookups interact, for both peers and clients.
 import dns from 'node:dns'
 import { once } from 'node:events'
 import net, { createServer, type AddressInfo } from 'node:net'
@@ -12,7 +12,10 @@ const TIMEOUT_MS = 5_000
 
 afterEach(closeHosts)
 
-/** Mocks DNS to resolve every name to loopback. Lookups stay pending until the returned function is called. */
+/**
+ * Mocks DNS to resolve every name to loopback. Lookups stay pending until the returned function is
+ * called.
+ */
 function holdLookups(): () => void {
   const { lookup } = dns
   const asked: (() => void)[] = []
@@ -39,7 +42,7 @@ function dialing(url: string) {
   return { ws, clock, outcomes, answer }
 }
 
-test('a dial opens after a lookup that takes longer than its time limit', async () => {
+test('a dial succeeds even if its DNS lookup takes longer than the dial timeout', async () => {
   const { transport } = await host('b')
   const { ws, clock, outcomes, answer } = dialing(`ws://peer.test:${transport.port}`)
   clock.advance(2 * TIMEOUT_MS)
@@ -50,7 +53,7 @@ test('a dial opens after a lookup that takes longer than its time limit', async 
 })
 
 test.each(['127.0.0.1', 'peer.test'])(
-  'a dial of %s times out if the server does not respond',
+  'a dial to %s times out if the server does not respond',
   async (name) => {
     const server = createServer((socket) => socket.on('error', () => {}).resume())
     await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -64,7 +67,7 @@ test.each(['127.0.0.1', 'peer.test'])(
   },
 )
 
-test('a dial that is aborted during its DNS lookup leaves no timer', async () => {
+test('a dial that is aborted during its DNS lookup leaves no pending timer', async () => {
   const { transport } = await host('b')
   const { ws, clock, outcomes, answer } = dialing(`ws://peer.test:${transport.port}`)
   ws.terminate()
@@ -74,7 +77,7 @@ test('a dial that is aborted during its DNS lookup leaves no timer', async () =>
   expect([outcomes.length, clock.pending]).toEqual([1, 0])
 })
 
-/** Host `a`, whose dial of `b` waits for the lookup of its name. */
+/** Starts hosts `a` and `b`. Host `a` dials `b` by name, and the DNS lookup stays pending. */
 async function lookingUp() {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', {}, { clock })
@@ -86,7 +89,7 @@ async function lookingUp() {
   return { a, b, clock, named, answer }
 }
 
-test('a new address of a peer does not wait for the lookup of the previous one', async () => {
+test('a host dials the new address of a peer without waiting for the DNS lookup of the old address', async () => {
   const { a, b, clock } = await lookingUp()
   a.transport.setPeer('b', b.url)
   clock.advance(TIMEOUT_MS)
@@ -104,7 +107,10 @@ test('a dial continues when setPeer sets the same address again', async () => {
   expect(a.inbox.lines).toEqual(['b reachable'])
 })
 
-/** Records each socket's per-address connect timeout. Node's timer for it does not use the manual clock. */
+/**
+ * Records the per-address connect timeout that each new socket is given. Tests cannot trigger this
+ * timeout, because Node's timer does not use the manual clock.
+ */
 function addressLimits(): () => (number | undefined)[] {
   const connect = vi.spyOn(net, 'connect')
   onTestFinished(() => connect.mockRestore())
@@ -114,10 +120,10 @@ function addressLimits(): () => (number | undefined)[] {
     )
 }
 
-test('every second dial of a peer allows 1,250 ms for each address of a name', async () => {
+test('every second dial to a peer sets a connect timeout of 1,250 ms per IP address', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { backoff: { maxMs: 100 } }, { clock })
-  // It does not know `a`, and so refuses every dial.
+  // Host `b` does not list `a` as a peer, so it refuses every dial.
   const b = await host('b', {}, { clock })
   const answer = holdLookups()
   const limits = addressLimits()
@@ -130,7 +136,7 @@ test('every second dial of a peer allows 1,250 ms for each address of a name', a
   expect(limits()).toEqual([undefined, 1_250, undefined, 1_250])
 })
 
-test('every second dial of a client allows 1,250 ms for each address while dials keep failing', async () => {
+test('while dials keep failing, every second dial by a client sets a connect timeout of 1,250 ms per IP address', async () => {
   const { transport } = await host('b')
   const answer = holdLookups()
   const limits = addressLimits()
@@ -143,7 +149,7 @@ test('every second dial of a client allows 1,250 ms for each address while dials
   expect(limits()).toEqual([undefined, 1_250, undefined, 1_250])
 })
 
-/** A client that dials; `outcome` is `'open'` or its error. */
+/** Starts a client dial. `outcome` resolves with `'open'`, or with the error if the dial fails. */
 function calling(url: string, timeoutMs?: number) {
   const answer = holdLookups()
   const clock = new ManualClock(setImmediate)
@@ -167,20 +173,20 @@ async function namedListener(): Promise<string> {
   return `ws://host.test:${listener.port}`
 }
 
-test('a client connects after a lookup that takes longer than its default time limit', async () => {
+test('a client connects even if the DNS lookup takes longer than the default timeout', async () => {
   const { clock, outcome, answer } = calling(await namedListener())
   clock.advance(2 * TIMEOUT_MS)
   answer()
   expect(await outcome).toBe('open')
 })
 
-test('an explicit timeoutMs of a client includes the DNS lookup', async () => {
+test('a client with an explicit timeoutMs times out during a slow DNS lookup', async () => {
   const { clock, outcome } = calling(await namedListener(), 300)
   clock.advance(300)
   expect(await outcome).toMatchObject({ code: 'UNAVAILABLE' })
 })
 
-test('a client that dials by name times out if the server does not respond', async () => {
+test('a client that dials a DNS name times out if the server does not respond', async () => {
   const server = createServer((socket) => socket.on('error', () => {}).resume())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
@@ -192,7 +198,7 @@ test('a client that dials by name times out if the server does not respond', asy
   expect(await outcome).toMatchObject({ code: 'UNAVAILABLE' })
 })
 
-test('a client that is aborted during its lookup leaves no timer', async () => {
+test('a client dial that is aborted during its DNS lookup leaves no pending timer', async () => {
   const { clock, stop, outcome, answer } = calling(await namedListener())
   stop.abort()
   expect(await outcome).toMatchObject({ code: 'ABORTED' })
@@ -202,7 +208,7 @@ test('a client that is aborted during its lookup leaves no timer', async () => {
 })
 
 test.each([undefined, 300])(
-  'a client that dials again waits for the lookup that is running (timeoutMs %s)',
+  'a client that dials again reuses the DNS lookup that is still in flight (timeoutMs: %s)',
   async (timeoutMs) => {
     const url = await namedListener()
     const answer = holdLookups()
@@ -211,7 +217,8 @@ test.each([undefined, 300])(
     const abandoned = dialer.dial(url, new Caller(), { signal: stop.signal })
     stop.abort()
     await expect(abandoned).rejects.toMatchObject({ code: 'ABORTED' })
-    // Results are not cached, so each round makes one lookup.
+    // The first round reuses the lookup of the aborted dial. The second round needs a new lookup,
+    // because results are not cached.
     for (const lookups of [1, 2]) {
       const dials = [dialer.dial(url, new Caller()), dialer.dial(url, new Caller())]
       expect(dns.lookup).toHaveBeenCalledTimes(lookups)

@@ -1,4 +1,4 @@
-// Which of two processes with one ID keeps the connection.
+// Tests which process keeps the connection when two processes claim the same host ID.
 import type { QuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
@@ -10,7 +10,10 @@ function hello(run: number, store: string): Hello {
   return { from: 'c', instance: Uint8Array.of(run), store } as Partial<Hello> as Hello
 }
 
-/** The verdicts for a process that dials at these times, beside a connected process on `disk-1`. */
+/**
+ * Simulates `dialer` dialing at each of `timesMs` while a process on `disk-1` is connected with the
+ * same host ID. Returns `'accepted'` or the error code for each dial.
+ */
 function verdicts(dialer: Hello, isResponding: boolean, timesMs: readonly number[]): string[] {
   const clock = new ManualClock(setImmediate)
   const duplicates = new Duplicates(clock, 1_000)
@@ -30,12 +33,12 @@ function verdicts(dialer: Hello, isResponding: boolean, timesMs: readonly number
   })
 }
 
-test('the connected process may dial again', () => {
+test('a second dial by the process that is already connected is not refused as a duplicate', () => {
   expect(verdicts(hello(1, 'disk-1'), true, [0])).toEqual(['accepted'])
 })
 
 test.each(['disk-1', 'disk-2'])(
-  'a process on %s is refused while the connected one responds',
+  'a second process on %s is refused while the connected process responds to pings',
   (disk) => {
     expect(verdicts(hello(2, disk), true, [0, 100, 60_000])).toEqual([
       'CONFLICT',
@@ -45,7 +48,7 @@ test.each(['disk-1', 'disk-2'])(
   },
 )
 
-test('a restarted process replaces a half-open connection after a second', () => {
+test('a process that restarted on the same disk replaces its half-open connection after one second', () => {
   expect(verdicts(hello(2, 'disk-1'), false, [0, 999, 1_000])).toEqual([
     'CONFLICT',
     'CONFLICT',
@@ -53,7 +56,7 @@ test('a restarted process replaces a half-open connection after a second', () =>
   ])
 })
 
-test('a refused duplicate avoids a restarted peer until the refusal has expired', () => {
+test('after being refused as a duplicate, a process rejects handshakes with a restarted peer until the refusal expires', () => {
   const clock = new ManualClock(setImmediate)
   const duplicates = new Duplicates(clock, 1_000)
   const [refusing, restarted] = [hello(1, 'disk-1'), hello(2, 'disk-1')]
@@ -65,6 +68,6 @@ test('a refused duplicate avoids a restarted peer until the refusal has expired'
   duplicates.checkOwnTurn(restarted)
 })
 
-test('a process on another disk does not replace a host that only pauses', () => {
+test('a process on a different disk does not replace a connected process that is silent for eight seconds', () => {
   expect(verdicts(hello(2, 'disk-2'), false, [0, 8_000])).toEqual(['CONFLICT', 'CONFLICT'])
 })

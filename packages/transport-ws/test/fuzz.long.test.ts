@@ -1,5 +1,6 @@
-// Fuzzes every decoder with corrupted input. A decoder must return what was encoded or throw a typed error, in bounded time
-// and memory. QUORATE_FUZZ_INPUTS sets the number of inputs, and QUORATE_SEED reproduces a run.
+// Fuzzes every decoder with corrupted input. A decoder must return what was encoded or throw a
+// typed error, in bounded time and memory. QUORATE_FUZZ_INPUTS sets the number of inputs, and
+// QUORATE_SEED reproduces a run.
 import { readFileSync } from 'node:fs'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -19,7 +20,7 @@ const FRAME_BYTES_MAX = 1_000
 
 type Outcome = 'ok' | 'refused'
 
-/** Decodes a batch; what was accepted must be exactly what an encoder writes. */
+/** Decodes a batch of frames. An accepted batch must re-encode to the same bytes. */
 function batch(bytes: Uint8Array): Outcome {
   const frames = typed(() => readFrames(bytes, 0, bytes.length, FRAME_BYTES_MAX))
   if (frames === undefined) return 'refused'
@@ -59,7 +60,10 @@ function side(first: Uint8Array, second: Uint8Array): Outcome {
   return steps[0]?.refusal === undefined ? 'ok' : 'refused'
 }
 
-/** Feeds a message to a client connection, which either delivers the frames or returns a reason to close. */
+/**
+ * Feeds a message to a client connection, which either delivers the frames or returns a reason to
+ * close.
+ */
 function connection(bytes: Uint8Array): Outcome {
   const socket = { bufferedAmount: 0, send() {}, close() {}, defer() {} }
   const limits = { frameBytesMax: FRAME_BYTES_MAX, queueBytesMax: 1_000 }
@@ -86,7 +90,10 @@ function typed<T>(run: () => T): T | undefined {
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
 
-/** Memory in use after garbage collection. Garbage is excluded because its amount depends on the rest of the process. */
+/**
+ * Returns the memory in use after a garbage collection. Garbage is excluded because its amount
+ * depends on the rest of the process.
+ */
 function memory(): number {
   collect()
   const { heapUsed, external } = process.memoryUsage()
@@ -100,11 +107,11 @@ const DECODERS: readonly (readonly [
   (make: Make) => Uint8Array,
   (bytes: Uint8Array, make: Make) => Outcome,
 ])[] = [
-  ['batches of frames', (make) => make.damage(make.batch()), batch],
-  ['messages of a handshake', (make) => make.damage(make.handshake()), handshake],
-  ['a client’s connection', (make) => make.damage(make.batch()), connection],
+  ['the batch decoder', (make) => make.damage(make.batch()), batch],
+  ['the handshake message decoder', (make) => make.damage(make.handshake()), handshake],
+  ['a client connection', (make) => make.damage(make.batch()), connection],
   [
-    'one side of a handshake',
+    'the accepting side of a handshake',
     (make) => {
       const greeting = make.greeting((keys[0] as (typeof keys)[number]).name)
       return make.random.below(2) === 0 ? greeting : make.damage(greeting)
@@ -113,44 +120,51 @@ const DECODERS: readonly (readonly [
   ],
 ]
 
-test.each(DECODERS)(`${INPUTS} damaged inputs, seed ${seed}: %s`, (name, input, decode) => {
-  const make = fuzzer(seed)
-  const outcomes = { ok: 0, refused: 0 }
-  const heapBefore = memory()
-  let slow = 0
-  for (let count = 0; count < INPUTS; count++) {
-    const bytes = input(make)
-    const used = process.cpuUsage()
-    try {
-      outcomes[decode(bytes, make)]++
-    } catch (error) {
-      const hex = Buffer.from(bytes).toString('hex')
-      throw new Error(`seed ${seed}, input ${count}: ${hex}`, { cause: error })
+test.each(DECODERS)(
+  `%s handles ${INPUTS} fuzzed inputs in bounded time and memory (seed ${seed})`,
+  (name, input, decode) => {
+    const make = fuzzer(seed)
+    const outcomes = { ok: 0, refused: 0 }
+    const heapBefore = memory()
+    let slow = 0
+    for (let count = 0; count < INPUTS; count++) {
+      const bytes = input(make)
+      const used = process.cpuUsage()
+      try {
+        outcomes[decode(bytes, make)]++
+      } catch (error) {
+        const hex = Buffer.from(bytes).toString('hex')
+        throw new Error(`seed ${seed}, input ${count}: ${hex}`, { cause: error })
+      }
+      if (process.cpuUsage(used).user > 50_000) slow++
     }
-    if (process.cpuUsage(used).user > 50_000) slow++
-  }
-  const grownBytes = memory() - heapBefore
-  console.log(`${name}: ${INPUTS} inputs, ${outcomes.ok} accepted, ${outcomes.refused} refused`)
-  // Both outcomes must occur: a fuzzer whose inputs are always refused at the first byte finds nothing.
-  expect(outcomes.ok).toBeGreaterThan(INPUTS / 100)
-  expect(outcomes.refused).toBeGreaterThan(INPUTS / 4)
-  expect(grownBytes).toBeLessThan(64 * 1_048_576)
-  // CPU time includes garbage collection, so allow a few slow inputs.
-  expect(slow).toBeLessThan(INPUTS / 1_000)
-})
+    const grownBytes = memory() - heapBefore
+    console.log(`${name}: ${INPUTS} inputs, ${outcomes.ok} accepted, ${outcomes.refused} refused`)
+    // Both outcomes must occur: a fuzzer whose inputs are always refused at the first byte finds
+    // nothing.
+    expect(outcomes.ok).toBeGreaterThan(INPUTS / 100)
+    expect(outcomes.refused).toBeGreaterThan(INPUTS / 4)
+    expect(grownBytes).toBeLessThan(64 * 1_048_576)
+    // CPU time includes garbage collection, so allow a few slow inputs.
+    expect(slow).toBeLessThan(INPUTS / 1_000)
+  },
+)
 
 const corpus = readFileSync(new URL('testdata/corpus.txt', import.meta.url), 'utf8')
   .split('\n')
   .filter((line) => line !== '' && !line.startsWith('#'))
   .map((line) => line.split(' ') as [string, string, string, string])
 
-test.each(corpus)('the corpus: %s %s (%s)', (decoder, expected, _what, hex) => {
-  const bytes = new Uint8Array(Buffer.from(hex === '-' ? '' : hex, 'hex'))
-  const decoders = decoder === 'batch' ? [batch, connection] : [handshake]
-  expect(decoders.map((decode) => decode(bytes))).toEqual(decoders.map(() => expected))
-})
+test.each(corpus)(
+  'the corpus: the %s decoder gives the result "%s" for the input %s',
+  (decoder, expected, _what, hex) => {
+    const bytes = new Uint8Array(Buffer.from(hex === '-' ? '' : hex, 'hex'))
+    const decoders = decoder === 'batch' ? [batch, connection] : [handshake]
+    expect(decoders.map((decode) => decode(bytes))).toEqual(decoders.map(() => expected))
+  },
+)
 
-test('decoders handle truncation at every byte and every single-bit flip', () => {
+test('decoders handle messages that are truncated at any byte or have any one bit flipped', () => {
   const make = fuzzer(7)
   for (let round = 0; round < 40; round++) {
     for (const [decode, message] of [
@@ -178,12 +192,12 @@ test('an oversized frame length is refused without allocating memory for it', ()
   expect(process.memoryUsage().external - heap).toBeLessThan(16 * 1_048_576)
 })
 
-test('the number of empty frames in a message is limited', () => {
+test('a batch with more than BATCH_FRAMES_MAX frames is refused, even if the frames are empty', () => {
   expect(batch(new Uint8Array(BATCH_FRAMES_MAX))).toBe('ok')
   expect(batch(new Uint8Array(BATCH_FRAMES_MAX + 1))).toBe('refused')
 })
 
-test('untrusted text cannot forge a log line', () => {
+test('printable escapes and truncates untrusted text so that the text cannot forge a log line', () => {
   expect(printable('\n[FATAL] fake\u001b[31m\u0000\u202e')).toBe(
     '\\u000a[FATAL] fake\\u001b[31m\\u0000\\u202e',
   )

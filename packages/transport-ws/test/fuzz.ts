@@ -3,7 +3,7 @@ import { createRandom, type Random } from '@quorate/core'
 import { framedBytes, writeFrame } from '../src/batch.ts'
 import { encodeHello, encodeProof, encodeRefusal, kind, type Hello } from '../src/wire.ts'
 
-/** Numbers that lengths and counts are replaced by, as varints. */
+/** Boundary values that the fuzzer writes into messages as varints, such as lengths and counts. */
 const EXTREMES = [
   0,
   1,
@@ -23,7 +23,10 @@ const EXTREMES = [
 export interface Fuzzer {
   readonly random: Random
   handshake(): Uint8Array
-  /** A hello from host a to host b in cluster c that offers the secret named `keyName`. */
+  /**
+   * Returns a hello message from host `a` to host `b` of cluster `c`. The message offers the secret
+   * named `keyName`.
+   */
   greeting(keyName: Uint8Array): Uint8Array
   batch(): Uint8Array
   damage(message: Uint8Array): Uint8Array

@@ -1,4 +1,5 @@
-// The report that a peer is gone, over real sockets: its connection has closed, and its port refuses a new one.
+// Tests the `onGone` callback over real sockets. A host reports a peer as gone when the connection
+// to the peer has closed and the peer's port refuses a new connection.
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -19,17 +20,20 @@ async function listen(onSocket: (socket: Socket, server: Server) => void): Promi
 test.each([
   { side: 'dialed', at: 0 },
   { side: 'accepted', at: 1 },
-])('the host that $side the connection reports a peer whose port has closed', async ({ at }) => {
-  const hosts = await cluster(['a', 'b'])
-  const [stays, ends] = [hosts[at]!, hosts[1 - at]!]
-  await stays.inbox.until(`${ends.id} reachable`)
-  await ends.transport.close()
-  await stays.inbox.gone.until(ends.id)
-  expect(stays.inbox.lines.at(-1)).toBe(`${ends.id} unreachable`)
-  expect(ends.inbox.gone.lines).toEqual([])
-})
+])(
+  'the host that $side the connection reports its peer as gone when the peer’s port closes',
+  async ({ at }) => {
+    const hosts = await cluster(['a', 'b'])
+    const [stays, ends] = [hosts[at]!, hosts[1 - at]!]
+    await stays.inbox.until(`${ends.id} reachable`)
+    await ends.transport.close()
+    await stays.inbox.gone.until(ends.id)
+    expect(stays.inbox.lines.at(-1)).toBe(`${ends.id} unreachable`)
+    expect(ends.inbox.gone.lines).toEqual([])
+  },
+)
 
-test('a host reports a TLS peer whose port has closed', async () => {
+test('a host reports a TLS peer as gone when the peer’s port closes', async () => {
   const ca = await authority('CA')
   const tlsOf = async (id: string) => ({
     ca: ca.cert,
@@ -43,7 +47,7 @@ test('a host reports a TLS peer whose port has closed', async () => {
   expect(a.inbox.gone.lines).toEqual(['b'])
 })
 
-test('a reset connection to a live peer is not reported', async () => {
+test('a running peer is not reported as gone when its connection is reset', async () => {
   const b = await host('b', { peers: { a: '' } })
   const sockets: Socket[] = []
   const url = await listen((socket) => {
@@ -58,7 +62,7 @@ test('a reset connection to a live peer is not reported', async () => {
   expect([a.inbox.gone.lines, b.inbox.gone.lines]).toEqual([[], []])
 })
 
-test('a probe retries when an exiting process accepts and then resets its connection', async () => {
+test('probeGone retries if an exiting peer accepts the connection and then resets it', async () => {
   const url = await listen((socket, server) => {
     server.close()
     socket.resetAndDestroy()

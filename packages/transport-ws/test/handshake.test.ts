@@ -1,4 +1,5 @@
-// The handshake without sockets: refusals, proofs of the secret, and protection against replay.
+// Tests the peer handshake without sockets: refusals, authentication with a shared secret, and
+// replay protection.
 import { isQuorateError, type TransportContext } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { drawInstance, Handshake, type HandshakeStep, type Judge } from '../src/handshake.ts'
@@ -25,7 +26,7 @@ function side(id: string, { over, secret, judge, expects }: SideOptions = {}): H
   )
 }
 
-/** Runs a handshake to its end; `change` may replace each message on its way. */
+/** Runs a handshake to completion. `change` can replace any message before it is delivered. */
 function run(
   dialer: Handshake,
   acceptor: Handshake,
@@ -58,7 +59,7 @@ describe('two compatible hosts', () => {
   test.each([
     ['without a secret', {}],
     ['with a secret', { secret: SECRET }],
-  ])('%s identify each other', (_name, options) => {
+  ])('identify each other %s', (_name, options) => {
     const { dialer, acceptor } = run(...pair(options, options))
     expect(dialer?.peer?.id).toBe('b')
     expect(acceptor?.peer?.id).toBe('a')
@@ -69,7 +70,7 @@ describe('two compatible hosts', () => {
     expect([dialer?.peer?.id, acceptor?.peer?.id]).toEqual(['b', 'a'])
   })
 
-  test('never put the secret on the wire', () => {
+  test('never send the secret in a handshake message', () => {
     const { sent } = run(...pair({ secret: SECRET }, { secret: SECRET }))
     const wire = Buffer.concat(sent).toString('latin1')
     expect(sent).toHaveLength(4)
@@ -77,15 +78,25 @@ describe('two compatible hosts', () => {
   })
 })
 
-describe('the handshake is refused with a reason:', () => {
+describe('the handshake is refused with a reason if', () => {
   const cases: [string, string, SideOptions, SideOptions][] = [
-    ['another cluster', 'CLUSTER_MISMATCH', { over: { cluster: 'other' } }, {}],
-    ['another wire version', 'WIRE_VERSION_MISMATCH', { over: { wireVersion: 7 } }, {}],
-    ['a host that was dialed under another name', 'UNAUTHORIZED', { expects: 'z' }, {}],
-    ['a dialer with the same name as the acceptor', 'UNAUTHORIZED', { over: { host: 'b' } }, {}],
-    ['a secret where none is expected', 'UNAUTHORIZED', { secret: SECRET }, {}],
-    ['no secret where one is expected', 'UNAUTHORIZED', {}, { secret: SECRET }],
-    ['another secret', 'UNAUTHORIZED', { secret: OTHER }, { secret: SECRET }],
+    [
+      'the hosts belong to different clusters',
+      'CLUSTER_MISMATCH',
+      { over: { cluster: 'other' } },
+      {},
+    ],
+    [
+      'the hosts use different wire versions',
+      'WIRE_VERSION_MISMATCH',
+      { over: { wireVersion: 7 } },
+      {},
+    ],
+    ['the dialer expects a different host', 'UNAUTHORIZED', { expects: 'z' }, {}],
+    ['the dialer has the same name as the acceptor', 'UNAUTHORIZED', { over: { host: 'b' } }, {}],
+    ['only the dialer has a secret', 'UNAUTHORIZED', { secret: SECRET }, {}],
+    ['only the acceptor has a secret', 'UNAUTHORIZED', {}, { secret: SECRET }],
+    ['the hosts have different secrets', 'UNAUTHORIZED', { secret: OTHER }, { secret: SECRET }],
   ]
   test.each(cases)('%s', (_name, code, one, two) => {
     const { dialer, acceptor } = run(...pair(one, two))
@@ -94,12 +105,12 @@ describe('the handshake is refused with a reason:', () => {
     expect(dialer?.refusal?.reason).toBe(acceptor?.refusal?.reason)
   })
 
-  test('a connection that is meant for another host', () => {
+  test('the acceptor receives a hello message that is addressed to another host', () => {
     const { acceptor } = run(...pair({ expects: 'z' }))
     expect(acceptor?.refusal).toMatchObject({ by: 'us', reason: 'a connection for z reached b' })
   })
 
-  test('an acceptor that answers under another name', () => {
+  test('the acceptor responds with a different name than the dialer expects', () => {
     const { dialer } = run(
       side('a', { expects: 'b' }),
       side('c', { over: { host: 'b' } }),
@@ -137,18 +148,19 @@ describe('with a secret,', () => {
 
   test('handshake messages replayed on another connection are refused', () => {
     const { sent } = run(...pair(...both))
-    // A peer that replays the dialer's messages meets another nonce of the acceptor.
+    // The dialer's replayed proof is invalid, because the new acceptor has a different nonce.
     const acceptor = side('b', both[1])
     expect(acceptor.receive(sent[0]!).send).toHaveLength(1)
     expect(acceptor.receive(sent[2]!).refusal?.code).toBe('UNAUTHORIZED')
-    // A peer that replays the acceptor's messages meets another nonce of the dialer.
+    // The acceptor's replayed proof is invalid, because the new dialer has a different nonce.
     const dialer = side('a', { ...both[0], expects: 'b' })
     dialer.start()
     expect(dialer.receive(sent[1]!).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('the dialer refuses an acceptor that echoes its key names without a valid proof', () => {
-    // An acceptor without the secret claims the dialer's own key names, and sends a proof of zeros.
+  test('the dialer refuses an acceptor that names the right secret but sends an invalid proof', () => {
+    // The acceptor does not know the secret. It copies the secret's name from the dialer's hello
+    // message and sends a proof that is all zeros.
     const mirror = side('b', {})
     const dialer = side('a', { ...both[0], expects: 'b' })
     const hello = dialer.start()
@@ -159,7 +171,7 @@ describe('with a secret,', () => {
     expect(dialer.receive(forged).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('the acceptor refuses its own proof when the dialer reflects it', () => {
+  test('the acceptor refuses a dialer that sends back the acceptor’s own proof', () => {
     const acceptor = side('b', both[1])
     const hello = side('a', { ...both[0], expects: 'b' }).start()
     const [answer] = acceptor.receive(hello).send
@@ -167,7 +179,7 @@ describe('with a secret,', () => {
     expect(acceptor.receive(encodeProof(proven.proof)).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('a sealed message is valid only once, in order, on its own connection and in its own direction', () => {
+  test('an authenticated message is rejected if it is reordered, replayed, reflected or sent on another connection', () => {
     const { dialer, acceptor } = run(...pair(...both))
     const sealed = (fill: number): Uint8Array => {
       const message = new Uint8Array(20 + TAG_BYTES).fill(fill)
@@ -177,7 +189,8 @@ describe('with a secret,', () => {
     const [first, second, third] = [sealed(1), sealed(2), sealed(3)]
     const check = (message: Uint8Array): boolean => acceptor!.peer!.seals!.receive.check(message)
     expect(check(first)).toBe(true)
-    // A failed check closes a real connection, so later cases use new handshakes where they need a clean state.
+    // A failed verification would close a real connection, so the cases below run a new handshake
+    // when they need a clean state.
     expect(check(third)).toBe(false)
     const fresh = run(...pair(...both))
     expect(fresh.acceptor!.peer!.seals!.receive.check(first)).toBe(false)
@@ -190,14 +203,14 @@ describe('with a secret,', () => {
     expect(again.acceptor!.peer!.seals!.receive.check(new Uint8Array(TAG_BYTES))).toBe(false)
   })
 
-  test('a Buffer is copied, so that the caller may zero it', () => {
+  test('sharedKeys copies a secret given as a Buffer, so that the caller can zero the Buffer', () => {
     const secret = Buffer.from(SECRET)
     const keys = sharedKeys(secret)
     secret.fill(0)
     expect(keys).toEqual(sharedKeys(SECRET))
   })
 
-  test('a short secret, an empty list and too many secrets are rejected with INVALID_OPTIONS', () => {
+  test('sharedKeys rejects a short secret, an empty list and too many secrets with INVALID_OPTIONS', () => {
     for (const bad of ['short', [], [1, 2, 3, 4, 5].map((n) => `${n} of the secrets`)]) {
       const failure = catching(() => sharedKeys(bad))
       expect(isQuorateError(failure, 'INVALID_OPTIONS')).toBe(true)

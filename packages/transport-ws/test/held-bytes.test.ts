@@ -1,4 +1,4 @@
-// How a listener accounts for the memory that each client uses.
+// Tests how a listener accounts for the memory that each client uses.
 import { fairPool } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
@@ -27,7 +27,7 @@ test('pings after a fragmented message do not count towards waitingBytesMax', as
   }
 })
 
-test("a client that does not read is dropped at the host's response budget", async () => {
+test('a client that does not read is disconnected when its unsent responses exceed the host’s memory budget', async () => {
   const [caller, clock] = [new Caller(), new ManualClock(setImmediate)]
   const responses = fairPool(1_000_000, clock)
   const listener = webSocketListener({ port: 0 })

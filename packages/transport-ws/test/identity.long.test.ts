@@ -1,4 +1,9 @@
-// Peer identity over real sockets: wiped disks, stale disk copies, duplicate processes and replayed messages.
+// Tests peer identity over real sockets: wiped disks, stale disk copies, duplicate processes and
+// replayed messages.
+//
+// A host remembers each peer's storage ID (`store`) and start counter (`epoch`). It refuses a peer
+// that reconnects with different storage, unless the peer sets `rejoin`. Calling `setPeer` makes
+// the host forget the storage of a peer that has no live connection.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import type { TransportContext } from '@quorate/core'
@@ -21,7 +26,7 @@ const count = (lines: readonly string[], line: string): number =>
 
 const quick = { backoff: { baseMs: 5, maxMs: 20 } }
 
-test('a host that returns with different storage is refused until setPeer is called for it', async () => {
+test('a peer that reconnects with different storage is refused until setPeer is called for that peer', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
   await b.inbox.until('a reachable')
@@ -34,10 +39,28 @@ test('a host that returns with different storage is refused until setPeer is cal
 })
 
 test.each([
-  ['is reported', 'the secret of this cluster', ['kv'], /no peer/, ['b: kv']],
-  ['is not reported without shared stores', 'the secret of this cluster', [], /no peer/, []],
-  ['is not reported without the secret', 'the secret of another cluster', ['kv'], /no secret/, []],
-])('an unknown host is refused, and %s', async (_, secret, stores, refusal, expected) => {
+  [
+    'reported to onUnknownPeer if it names a shared store',
+    'the secret of this cluster',
+    ['kv'],
+    /no peer/,
+    ['b: kv'],
+  ],
+  [
+    'not reported to onUnknownPeer if it names no shared store',
+    'the secret of this cluster',
+    [],
+    /no peer/,
+    [],
+  ],
+  [
+    'not reported to onUnknownPeer if it has the wrong secret',
+    'the secret of another cluster',
+    ['kv'],
+    /no secret/,
+    [],
+  ],
+])('an unknown host is refused, and is %s', async (_, secret, stores, refusal, expected) => {
   const a = await host('a', { secret: 'the secret of this cluster' })
   const reported = new Set<string>()
   const onUnknownPeer = (peer: string, names: string[]): void =>
@@ -48,7 +71,7 @@ test.each([
   expect([[...reported], a.inbox.lines]).toEqual([expected, []])
 })
 
-test('setPeer for a peer with a live connection does not let it return with different storage', async () => {
+test('calling setPeer for a peer with a live connection does not let the peer reconnect with different storage', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
   await b.inbox.until('a reachable')
@@ -91,7 +114,7 @@ test('a rejoining host is accepted with new storage, but not with an older copy 
   expect(older.inbox.lines).toEqual([])
 })
 
-test('a new process that repeats the epoch of an earlier process is refused as a disk copy', async () => {
+test('a new process with the same epoch as an earlier process is refused as running on a disk copy', async () => {
   const a = await host('a', { peers: { b: '' } })
   const start = (): Promise<TestHost> =>
     host('b', { peers: { a: a.url }, ...quick }, { store: 'disk', epoch: 5 })
@@ -120,7 +143,10 @@ test('only one of two processes with the same ID is connected at a time', async 
   )
 })
 
-/** Runs a handshake as `b` up to its last message. `end` sends that message and waits for the response. */
+/**
+ * Starts a handshake with host `a` as peer `b`, and stops before b's last message. `end` sends that
+ * message and waits for the response.
+ */
 async function begin(
   a: TestHost,
   run: Partial<TransportContext>,
@@ -143,7 +169,7 @@ async function begin(
 const patient = (): Promise<TestHost> =>
   host('a', { peers: { b: '' } }, { clock: new ManualClock(setImmediate) })
 
-/** Starts `b` on its second storage, and tells whether `a` accepts it. */
+/** Starts peer `b` with the storage ID `second`, and returns whether host `a` accepts it. */
 async function acceptsSecond(a: TestHost): Promise<boolean> {
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'second', epoch: 2 })
   await Promise.race([
@@ -154,18 +180,21 @@ async function acceptsSecond(a: TestHost): Promise<boolean> {
 }
 
 test.each([
-  ['an earlier start', { store: 'second', epoch: 1 }],
-  ['an earlier storage', { store: 'first', epoch: 7 }],
-  ['an earlier storage with rejoin', { store: 'first', epoch: 7, rejoin: true }],
-])('a late handshake of %s does not replace the connection of a host', async (_, earlier) => {
-  const a = await patient()
-  const late = await begin(a, earlier)
-  expect(await acceptsSecond(a)).toBe(true)
-  await late.end()
-  expect(a.inbox.lines).toEqual(['b reachable'])
-})
+  ['the same storage', { store: 'second', epoch: 1 }],
+  ['different storage', { store: 'first', epoch: 7 }],
+  ['different storage and rejoin set', { store: 'first', epoch: 7, rejoin: true }],
+])(
+  'a late handshake from a peer’s earlier process with %s does not replace the current connection',
+  async (_, earlier) => {
+    const a = await patient()
+    const late = await begin(a, earlier)
+    expect(await acceptsSecond(a)).toBe(true)
+    await late.end()
+    expect(a.inbox.lines).toEqual(['b reachable'])
+  },
+)
 
-test('setPeer during the handshake of a dead process lets the peer return with different storage', async () => {
+test('calling setPeer during the handshake of a dead process lets the peer reconnect with different storage', async () => {
   const a = await patient()
   const late = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('b', '')
@@ -175,7 +204,7 @@ test('setPeer during the handshake of a dead process lets the peer return with d
   expect(await acceptsSecond(a)).toBe(true)
 })
 
-test('setPeer during the handshake of a live peer lets it connect, and different storage is still refused', async () => {
+test('calling setPeer during the handshake of a live peer neither aborts the handshake nor permits different storage later', async () => {
   const a = await patient()
   const slow = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('b', '')
@@ -186,7 +215,7 @@ test('setPeer during the handshake of a live peer lets it connect, and different
   expect(await acceptsSecond(a)).toBe(false)
 })
 
-test('a handshake is not affected by setPeer for another host, or by that host connecting', async () => {
+test('a pending handshake is unaffected when another peer is added and connects', async () => {
   const a = await patient()
   const slow = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('c', '')
@@ -199,7 +228,10 @@ test('a handshake is not affected by setPeer for another host, or by that host c
   expect(await acceptsSecond(a)).toBe(false)
 })
 
-/** Starts a host on a manual clock and lets it dial a fake `b` once. `end` sends the last handshake message of `b`. */
+/**
+ * Starts a host on a manual clock and lets it dial a fake peer `b` once. The handshake stops before
+ * b's last message, which `end` sends.
+ */
 async function dialing(
   id: string,
   run: Partial<TransportContext>,
@@ -223,8 +255,9 @@ async function dialing(
   return { dialer, ws, end: () => answer(proof as Buffer) }
 }
 
-test('a late response to a dial does not replace the connection of a newer process', async () => {
-  // Use a name larger than `b`, because the host with the smaller name refuses connections during its own handshake.
+test('a late response from a peer’s earlier process does not replace the connection to its newer process', async () => {
+  // The dialer's name must sort after `b`. Otherwise the dialer would refuse incoming connections
+  // from b while its own handshake is in flight.
   const { dialer, ws, end } = await dialing('c', { store: 'first', epoch: 7, rejoin: true })
   await host('b', { peers: { c: dialer.url }, ...quick }, { store: 'second', epoch: 2 })
   await dialer.inbox.until('b reachable')
@@ -233,7 +266,7 @@ test('a late response to a dial does not replace the connection of a newer proce
   expect(dialer.inbox.lines).toEqual(['b reachable'])
 })
 
-test('setPeer during a dial of a dead process lets the peer return with different storage', async () => {
+test('calling setPeer while dialing a dead process lets the peer reconnect with different storage', async () => {
   const { dialer, ws, end } = await dialing('a', { store: 'first', epoch: 7 })
   dialer.transport.setPeer('b', '')
   end()
@@ -245,7 +278,10 @@ test('setPeer during a dial of a dead process lets the peer return with differen
 
 const secret = 'a secret of thirty-two characters'
 
-/** Connects as a peer that knows the secret, and lets the test seal and send its messages. */
+/**
+ * Connects to host `a` as a peer that knows the secret. `seal` builds a message with a valid
+ * authentication tag, which the test can then send.
+ */
 async function byHand(
   a: TestHost,
   id: string,
@@ -283,7 +319,7 @@ async function byHand(
   return { ws, seal, ended }
 }
 
-test('setPeer while a dead connection is still open lets the peer return with different storage', async () => {
+test('calling setPeer while a dead connection is still open lets the peer reconnect with different storage', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const dead = await byHand(a, 'b')
   await a.inbox.until('b reachable')
@@ -298,7 +334,7 @@ test('setPeer while a dead connection is still open lets the peer return with di
   expect(next.inbox.lines).toEqual(['a reachable'])
 })
 
-test('the storage of a peer that replaces its dead connection is remembered despite an earlier setPeer', async () => {
+test('when a peer replaces its dead connection after a setPeer call, the host remembers the peer’s new storage', async () => {
   const a = await host('a', { secret, peers: { b: '' }, checkIntervalMs: 200 })
   const { ws } = await byHand(a, 'b')
   onTestFinished(() => ws.terminate())
@@ -332,7 +368,7 @@ test('a message replayed from an earlier connection closes the connection', asyn
   expect(count(a.inbox.lines, 'b:pay once')).toBe(1)
 })
 
-test('a message sealed for another peer’s connection closes the connection', async () => {
+test('a message with the authentication tag of another peer’s connection closes the connection', async () => {
   const a = await host('a', { secret, peers: { b: '', c: '' } })
   const b = await byHand(a, 'b')
   const c = await byHand(a, 'c')
@@ -343,7 +379,7 @@ test('a message sealed for another peer’s connection closes the connection', a
   b.ws.close()
 })
 
-test('a message sent twice is delivered once, and closes the connection', async () => {
+test('an authenticated message that is sent twice is delivered once and closes the connection', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await byHand(a, 'b')
   const message = b.seal('once')

@@ -1,4 +1,5 @@
-// Frame limits that overflow the 32-bit limit of `ws`, and frames that are larger than the send queue.
+// Tests frame size limits that do not fit in the 32-bit size limit of `ws`, and frames that are
+// larger than the send queue.
 import { resolveLimits } from '@quorate/core'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
@@ -9,7 +10,7 @@ const limits = resolveLimits({ frameBytesMax })
 
 afterEach(closeHosts)
 
-test('hosts exchange frames with the largest frameBytesMax', async () => {
+test('hosts exchange frames when frameBytesMax is Number.MAX_SAFE_INTEGER', async () => {
   const b = await host('b', { peers: { a: '' } }, { limits })
   const a = await host('a', { peers: { b: b.url } }, { limits })
   await a.inbox.until('b reachable')
@@ -18,7 +19,7 @@ test('hosts exchange frames with the largest frameBytesMax', async () => {
   expect(b.inbox.lines).toEqual(['a reachable', 'a:1000 bytes'])
 })
 
-test('a client and its listener exchange frames with the largest frameBytesMax', async () => {
+test('a client and a listener exchange frames when frameBytesMax is Number.MAX_SAFE_INTEGER', async () => {
   const listener = webSocketListener()
   onTestFinished(() => listener.close())
   await listener.start(context('a', { limits }), (connection) => ({
@@ -34,7 +35,7 @@ test('a client and its listener exchange frames with the largest frameBytesMax',
 })
 
 test.each(['fast', 'bulk'] as const)(
-  'a %s frame that exceeds the queue is sent behind small ones',
+  'a frame on the %s lane that is larger than the send queue is sent even if a small frame is already queued',
   async (lane) => {
     const small = { limits: resolveLimits({ sendQueueBytesMax: 10_000 }) }
     const b = await host('b', { peers: { a: '' } }, small)

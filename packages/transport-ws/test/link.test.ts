@@ -1,5 +1,5 @@
-// Reconnecting without sockets: when a host dials, how long it waits, and which of two
-// connections stays.
+// Tests the reconnect logic without sockets: when a host dials, how long it backs off, and which
+// connection it keeps when there are two.
 import { createRandom } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
@@ -35,7 +35,7 @@ function rig(host: string, peer: string, seed = 1) {
   return { clock, dials, news, link }
 }
 
-test('the host with the smaller name dials immediately, and the other host waits 300 ms', () => {
+test('the host whose name sorts first dials immediately, and the other host waits 300 ms', () => {
   const small = rig('a', 'b')
   small.link.start()
   small.clock.advance(0)
@@ -59,7 +59,7 @@ test('failed dials are retried indefinitely, with exponential backoff and full j
   expect(dials).toHaveLength(201)
   const starts = Array.from({ length: 200 }, (_, attempt) => attempt * 10_000)
   const waits = dials.slice(1).map((at, attempt) => at - starts[attempt]!)
-  // The first waits are short; later ones fill the whole range evenly.
+  // The first delays are short. Later delays are spread evenly between zero and `maxMs`.
   expect(waits[0]!).toBeLessThan(100)
   expect(waits[1]!).toBeLessThan(200)
   const late = waits.slice(10)
@@ -83,7 +83,8 @@ test('a short-lived connection does not reset the backoff', () => {
   const { clock, dials, link } = rig('a', 'b', 3)
   link.start()
   clock.advance(0)
-  // A peer that accepts connections and drops them immediately gets the same backoff as an unreachable peer.
+  // A peer that accepts connections and drops them immediately gets the same backoff as an
+  // unreachable peer.
   for (let attempt = 0; attempt < 30; attempt++) {
     const each = channel('us')
     link.adopt(each)
@@ -104,7 +105,8 @@ test('a short-lived connection does not reset the backoff', () => {
 })
 
 describe('with two connections to a peer,', () => {
-  // Whether `host` lets a connection dialed by `second` replace one dialed by `first`.
+  // Returns whether `host` lets a connection dialed by `second` replace a connection dialed by
+  // `first`.
   const decide = (
     host: string,
     peer: string,
@@ -116,7 +118,7 @@ describe('with two connections to a peer,', () => {
     return link.admits(second, instance)
   }
 
-  test('a newer connection from the same dialer replaces the older one', () => {
+  test('a newer connection replaces an older connection that the same host dialed', () => {
     for (const [host, peer] of [
       ['a', 'b'],
       ['b', 'a'],
@@ -126,13 +128,14 @@ describe('with two connections to a peer,', () => {
     }
   })
 
-  test('both ends keep the connection dialed by the smaller name', () => {
-    // At a: its own replaces b's, b's does not replace its own. At b: the mirror image.
+  test('both hosts keep the connection dialed by the host whose name sorts first', () => {
+    // On both hosts, the connection dialed by `a` replaces the connection dialed by `b`, but not
+    // the other way round.
     expect([decide('a', 'b', 'them', 'us'), decide('a', 'b', 'us', 'them')]).toEqual([true, false])
     expect([decide('b', 'a', 'us', 'them'), decide('b', 'a', 'them', 'us')]).toEqual([true, false])
   })
 
-  test('the connection of a restarted peer replaces the existing one', () => {
+  test('the connection from a restarted peer replaces the existing connection', () => {
     const { link, news } = rig('a', 'b')
     const old = channel('us')
     link.adopt(old)
@@ -141,12 +144,12 @@ describe('with two connections to a peer,', () => {
     link.adopt(channel('them', restarted))
     expect(old.ends).toEqual(['replaced by a newer connection'])
     expect(news).toEqual(['reachable', 'unreachable', 'reachable'])
-    // The end of the replaced connection is not reported again.
+    // Losing the replaced connection must not report the peer as unreachable again.
     link.lost(old)
     expect(news).toHaveLength(3)
   })
 
-  test('the host with the smaller name refuses an incoming connection during its own handshake', () => {
+  test('the host whose name sorts first refuses an incoming connection during its own handshake', () => {
     const { link } = rig('a', 'b')
     link.handshaking = true
     expect(link.admits('them', instance)).toBe(false)
@@ -170,7 +173,7 @@ test('a peer is not dialed while it has no address, or after it is removed', () 
   expect([dials.length, clock.pending]).toEqual([1, 0])
 })
 
-test('a peer is dialed however often its address is set', () => {
+test('repeatedly setting a peer’s address does not postpone the dial', () => {
   const { clock, dials, link } = rig('b', 'a')
   link.start()
   for (let round = 0; round < 10; round++) {
@@ -180,7 +183,7 @@ test('a peer is dialed however often its address is set', () => {
   expect(dials).toEqual([300])
 })
 
-test('a peer that loses its address before an attempt is not dialed', () => {
+test('a peer is not dialed if its address is cleared before the scheduled dial', () => {
   const { clock, dials, link } = rig('b', 'a')
   link.start()
   link.redirect('')
@@ -188,8 +191,8 @@ test('a peer that loses its address before an attempt is not dialed', () => {
   expect(dials).toEqual([])
 })
 
-describe('after attempts that failed', () => {
-  /** A link whose backoff has reached its maximum. */
+describe('after repeated failed dials,', () => {
+  /** Creates a link whose backoff has reached its maximum. */
   function tired(host: string, peer: string) {
     const clock = new ManualClock(setImmediate)
     const dials: number[] = []
@@ -217,7 +220,7 @@ describe('after attempts that failed', () => {
     ['a', 5_000, 100],
     ['c', 5_000, 400],
   ])(
-    '%s loses a connection to b that lasted %i ms, and redials after %i ms',
+    'when host %s loses a connection to host b that lasted %i ms, it redials after %i ms',
     (host, lastedMs, expected) => {
       const { clock, link, nextWait } = tired(host, 'b')
       const each = channel('them')
@@ -230,7 +233,7 @@ describe('after attempts that failed', () => {
     },
   )
 
-  test('a new address is dialed immediately, and resets the backoff', () => {
+  test('setting a new address triggers an immediate dial and resets the backoff', () => {
     const { link, nextWait } = tired('a', 'b')
     link.redirect('ws://other')
     expect(nextWait()).toBe(0)
@@ -238,14 +241,14 @@ describe('after attempts that failed', () => {
     expect(nextWait()).toBe(100)
   })
 
-  test('the time of a failed attempt counts towards the delay', () => {
+  test('the duration of a failed dial is subtracted from the next backoff delay', () => {
     const { link, nextWait } = tired('a', 'b')
     nextWait()
     link.dialed(700)
     expect(nextWait()).toBe(300)
   })
 
-  test('a removal ends the current attempt', () => {
+  test('removing the peer aborts the dial in flight', () => {
     const { link } = tired('a', 'b')
     const reasons: string[] = []
     link.abandon = (reason) => void reasons.push(reason)

@@ -1,5 +1,5 @@
-// Liveness checks: a peer that sends but never reads, a peer that reads slowly, and links so slow that one message takes
-// longer than the liveness timeout.
+// Tests the periodic liveness checks against peers that never read, peers that read slowly, and
+// links so slow that one message takes longer than the liveness timeout.
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -23,7 +23,7 @@ function watched(frameBytesMax = defaultLimits.frameBytesMax) {
   return { socket, reports, check: () => liveness.check() }
 }
 
-test('a peer that sends but never reads is disconnected after three checks, and not before', () => {
+test('a peer that sends but never reads is disconnected after exactly three failed liveness checks', () => {
   const { socket, check } = watched()
   Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
   check()
@@ -33,7 +33,7 @@ test('a peer that sends but never reads is disconnected after three checks, and 
   }
 })
 
-test('a peer that reads a little between checks stays connected', () => {
+test('a peer that reads a little between liveness checks stays connected', () => {
   const { socket, check } = watched()
   Object.assign(socket, { bytesWritten: 1_000, writableLength: 900 })
   for (let count = 0; count < 20; count++) {
@@ -43,7 +43,7 @@ test('a peer that reads a little between checks stays connected', () => {
   }
 })
 
-test('a receiver sends unsolicited pongs even if its socket is full, one at a time', () => {
+test('a receiver sends unsolicited pongs, one at a time, even if its socket is full', () => {
   const { socket, reports, check } = watched()
   socket.writableNeedDrain = true
   const receive = (): number => {
@@ -68,7 +68,7 @@ test('bytes received while the send buffer was empty do not shorten the wait for
 })
 
 test.each([16_777_216, 67_108_864])(
-  'a peer whose pongs are queued behind its data stays connected for one frame plus buffers: %i bytes',
+  'a peer whose pongs are queued behind its data may send frameBytesMax (%i) plus about 16 MiB before it is disconnected',
   (frameBytesMax) => {
     const { socket, check } = watched(frameBytesMax)
     Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
@@ -77,13 +77,18 @@ test.each([16_777_216, 67_108_864])(
     for (; check() === undefined && received < 1e9; received += 1_000_000) {
       socket.bytesRead += 1_000_000
     }
-    // The sockets and proxies on the way hold more than the largest frame.
+    // A pong can be queued behind the largest frame and also behind the data in socket and proxy
+    // buffers, for which the check allows 16 MiB.
     expect(received).toBeGreaterThan(frameBytesMax + 16_000_000)
     expect(received).toBeLessThan(frameBytesMax + 30_000_000)
   },
 )
 
-/** A TCP proxy to `port`. Once `slow` is set, it forwards data in `direction` only when the test calls `carry`. */
+/**
+ * Starts a TCP proxy to `port` that can throttle one direction: `there` is towards the server, and
+ * `back` is towards the client. While `slow` is set, data in that direction is forwarded only when
+ * the test calls `carry`.
+ */
 async function lineTo(port: number, direction: 'there' | 'back') {
   const waiting: Buffer[] = []
   let sender: Socket | undefined
@@ -130,14 +135,16 @@ describe('over a 1 Mbit/s link, an 8 MB message', () => {
   const message = new Uint8Array(8_000_000)
   afterEach(closeHosts)
 
-  /** Forwards three seconds of traffic per round, and returns whether the message arrived. */
+  /**
+   * Forwards three seconds' worth of traffic per round, and returns whether the message arrived.
+   */
   const carried = async (
     line: Awaited<ReturnType<typeof lineTo>>,
     clock: ManualClock,
     { frames }: { readonly frames: readonly Uint8Array[] },
   ): Promise<boolean> => {
     for (let round = 0; round < 60 && frames.length === 0; round++) {
-      // Let the sockets run while the manual clock stands still.
+      // Yield to the event loop so that the sockets do I/O without the manual clock advancing.
       for (let turn = 0; turn < 300; turn++) {
         line.carry(1_250)
         await new Promise<void>((done) => setImmediate(done))
@@ -190,7 +197,7 @@ describe('over a 1 Mbit/s link, an 8 MB message', () => {
 describe('over a 230 kbit/s link, the connection to a host stays open', () => {
   afterEach(closeHosts)
 
-  /** Sends the frames, forwards 30 seconds of traffic, and returns the sender's events. */
+  /** Sends the frames, forwards 30 seconds' worth of traffic, and returns the sender's events. */
   const eventsOf = async (frames: Uint8Array[], receiverChecks: boolean): Promise<string[]> => {
     const clock = new ManualClock(setImmediate)
     const limits = { ...defaultLimits, frameBytesMax: 33_554_432 }
@@ -216,67 +223,71 @@ describe('over a 230 kbit/s link, the connection to a host stays open', () => {
     return events
   }
 
-  test('with messages just below the ping spacing and no unsolicited pongs', async () => {
+  test('when messages are just below the ping spacing of 256 KiB and the receiver sends no unsolicited pongs', async () => {
     const frames = Array.from({ length: 8 }, () => new Uint8Array(250_000))
     expect(await eventsOf(frames, false)).toEqual(['b reachable'])
   })
 
-  test('with a message whose fragments each take longer than three checks', async () => {
+  test('when each fragment of a message takes longer than three liveness checks to arrive', async () => {
     expect(await eventsOf([new Uint8Array(30_000_000)], true)).toEqual(['b reachable'])
   })
 })
 
-describe.each(['there', 'back'] as const)('while a large frame waits on the way %s', (slow) => {
-  const large = new Uint8Array(16_000_000)
-  // These frames cause more pings than the 60 pending pongs that `ws` allows.
-  const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
-  const signal = AbortSignal.abort()
-  afterEach(closeHosts)
+describe.each(['there', 'back'] as const)(
+  'while a large frame waits in a stalled proxy (direction: %s),',
+  (slow) => {
+    const large = new Uint8Array(16_000_000)
+    // A ping follows each of these frames. The resulting 70 pongs wait behind the large frame.
+    // By default, `ws` would close the connection once 60 pongs are pending.
+    const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
+    const signal = AbortSignal.abort()
+    afterEach(closeHosts)
 
-  test('the sending host keeps receiving frames, and the large frame arrives', async () => {
-    const clock = new ManualClock(setImmediate)
-    const b = await host('b', { peers: { a: '' } }, { clock })
-    const line = await lineTo(b.transport.port!, slow)
-    const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
-    clock.advance(0)
-    await a.inbox.until('b reachable')
-    const [from, to] = slow === 'there' ? [a, b] : [b, a]
-    const lost = `${to.id} unreachable`
-    line.slow = true
-    from.transport.send(to.id, large)
-    for (const frame of others) to.transport.send(from.id, frame)
-    await from.inbox.until((lines) => lines.includes(lost) || lines.length > others.length)
-    expect(from.inbox.lines).not.toContain(lost)
-    line.slow = false
-    line.carry(Infinity)
-    await to.inbox.until(`${from.id}:${large.length} bytes`)
-    await Promise.all([a, b].map((each) => each.transport.close({ signal })))
-    await line.close()
-  })
-
-  test('the sending end of a client connection keeps receiving frames, and the large frame arrives', async () => {
-    const clock = new ManualClock(setImmediate)
-    const [server, client] = [new Caller(), new Caller()]
-    const queueBytesMax = 32_000_000
-    const listener = webSocketListener({ port: 0, queueBytesMax })
-    await listener.start(context('a', { clock }), (connection) => {
-      server.connection = connection
-      return server
+    test('the sending host keeps receiving frames, and the large frame eventually arrives', async () => {
+      const clock = new ManualClock(setImmediate)
+      const b = await host('b', { peers: { a: '' } }, { clock })
+      const line = await lineTo(b.transport.port!, slow)
+      const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
+      clock.advance(0)
+      await a.inbox.until('b reachable')
+      const [from, to] = slow === 'there' ? [a, b] : [b, a]
+      const lost = `${to.id} unreachable`
+      line.slow = true
+      from.transport.send(to.id, large)
+      for (const frame of others) to.transport.send(from.id, frame)
+      await from.inbox.until((lines) => lines.includes(lost) || lines.length > others.length)
+      expect(from.inbox.lines).not.toContain(lost)
+      line.slow = false
+      line.carry(Infinity)
+      await to.inbox.until(`${from.id}:${large.length} bytes`)
+      await Promise.all([a, b].map((each) => each.transport.close({ signal })))
+      await line.close()
     })
-    const line = await lineTo(listener.port!, slow)
-    const dialer = webSocketDialer({ clock, queueBytesMax })
-    client.connection = await dialer.dial(`ws://127.0.0.1:${line.port}`, client)
-    const [from, to] = slow === 'there' ? [client, server] : [server, client]
-    const ends = (): string[] => from.lines.filter((each) => each.startsWith('closed'))
-    line.slow = true
-    from.connection!.send(large)
-    for (const frame of others) to.connection!.send(frame)
-    await from.until((lines) => ends().length > 0 || lines.length === others.length)
-    expect(ends()).toEqual([])
-    line.slow = false
-    line.carry(Infinity)
-    await to.until(`${large.length} bytes`)
-    await listener.close({ signal })
-    await line.close()
-  })
-})
+
+    test('the sending end of a client connection keeps receiving frames, and the large frame eventually arrives', async () => {
+      const clock = new ManualClock(setImmediate)
+      const [server, client] = [new Caller(), new Caller()]
+      const queueBytesMax = 32_000_000
+      const listener = webSocketListener({ port: 0, queueBytesMax })
+      await listener.start(context('a', { clock }), (connection) => {
+        server.connection = connection
+        return server
+      })
+      const line = await lineTo(listener.port!, slow)
+      const dialer = webSocketDialer({ clock, queueBytesMax })
+      client.connection = await dialer.dial(`ws://127.0.0.1:${line.port}`, client)
+      const [from, to] = slow === 'there' ? [client, server] : [server, client]
+      const ends = (): string[] => from.lines.filter((each) => each.startsWith('closed'))
+      line.slow = true
+      from.connection!.send(large)
+      for (const frame of others) to.connection!.send(frame)
+      await from.until((lines) => ends().length > 0 || lines.length === others.length)
+      expect(ends()).toEqual([])
+      line.slow = false
+      line.carry(Infinity)
+      await to.until(`${large.length} bytes`)
+      await listener.close({ signal })
+      await line.close()
+    })
+  },
+)

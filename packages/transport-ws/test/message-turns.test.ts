@@ -1,4 +1,5 @@
-// A connection stays alive while the listener has paused it for the request budget.
+// When the host's memory budget for requests is used up, the listener stops reading from a client
+// that is sending a large message. The connection must stay open during that pause.
 import { fairPool } from '@quorate/core'
 import { requestBudget } from '@quorate/core/internal'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -8,7 +9,7 @@ import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
-test('a client that waits for its turn gets pongs, and is not dropped as silent', async () => {
+test('a client that the listener has paused receives pongs and is not disconnected for being silent', async () => {
   const [caller, clock] = [new Caller(), new ManualClock(setImmediate)]
   const responses = fairPool(1_000_000, clock)
   const budget = requestBudget(responses, clock, 1)

@@ -1,4 +1,6 @@
-// Notices reach a peer outside its connection, and are authenticated like a connection.
+// Tests notices: short messages that a host sends to its peers while its main thread is blocked.
+// Each notice is a separate HTTP request, and is authenticated with the same secret or certificate
+// as a peer connection.
 import { runInThisContext } from 'node:vm'
 import { afterEach, expect, test } from 'vitest'
 import { authority } from './certificates.ts'
@@ -21,7 +23,7 @@ function noticesAt({ inbox }: TestHost): Log {
 const rejection = ({ log }: TestHost): Promise<void> =>
   log.until((lines) => lines.some((line) => line.includes('a notice was rejected')))
 
-test('a notice needs a shared secret, and is ignored if it is replayed or from an earlier start', async () => {
+test('a notice is ignored if it is not signed with a shared secret, is replayed, or comes from an earlier process', async () => {
   const secret = 'a secret of this cluster'
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await host('b', { secret: ['the next secret of this cluster', secret] })
@@ -40,7 +42,7 @@ test('a notice needs a shared secret, and is ignored if it is replayed or from a
   expect(notices.lines).toEqual(['b:first', 'b:last'])
 })
 
-test('with TLS, a notice needs the certificate of its sender', async () => {
+test('with TLS, a notice is rejected unless the certificate identifies its sender', async () => {
   const ca = await authority('the CA')
   const tlsOf = async (id: string) => ({
     ca: ca.cert,

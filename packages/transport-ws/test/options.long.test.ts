@@ -1,4 +1,5 @@
-// The options of transport, listener and dialers: which are refused, and the effect of each one and of its default.
+// Tests the options of the transport, the listener and the dialers: validation, defaults and the
+// effect of each option.
 import { getEventListeners, once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { Server as TcpServer, Socket, type AddressInfo } from 'node:net'
@@ -24,7 +25,7 @@ afterEach(async () => {
   await closeHosts()
 })
 
-/** A server on a free port of the loopback. */
+/** Starts an HTTP server on a free loopback port. */
 async function serve(server: Server = createServer()): Promise<{ server: Server; url: string }> {
   const sockets: Socket[] = []
   server.on('connection', (socket) => void sockets.push(socket))
@@ -48,7 +49,10 @@ async function listen(options: WebSocketListenerOptions = {}, limits = resolveLi
   return { listener, clock, log, caller, url: `ws://127.0.0.1:${listener.port}` }
 }
 
-/** Advances the clock by `ms`, and returns the results of `look` one millisecond before and at that time. */
+/**
+ * Advances the clock by `ms`. Returns the result of `look` after `ms - 1` milliseconds and its
+ * result after `ms` milliseconds.
+ */
 function around<T>(clock: ManualClock, ms: number, look: () => T): [T, T] {
   clock.advance(ms - 1)
   const before = look()
@@ -56,7 +60,7 @@ function around<T>(clock: ManualClock, ms: number, look: () => T): [T, T] {
   return [before, look()]
 }
 
-describe('invalid options', () => {
+describe('option validation', () => {
   const limits = ['connectionsMax', 'connectionsPerAddressMax']
   const times = ['checkIntervalMs', 'handshakeTimeoutMs']
   const sizes = ['frameBytesMax', 'queueBytesMax']
@@ -65,14 +69,14 @@ describe('invalid options', () => {
       [0, -1, Number.NaN, Number.POSITIVE_INFINITY].map((value) => ({ [name]: value })),
     )
 
-  test('within listen are refused, so that a misspelt port does not select a random port', () => {
+  test('rejects an unknown key within listen, so that a misspelt "port" does not select a random port', () => {
     const misspelt = { host: '127.0.0.1', prot: 0 }
     expect(() => webSockets({ listen: misspelt })).toThrow(invalid)
     const address = { address: '127.0.0.1', family: 'IPv4', port: 0 }
     expect(webSockets({ listen: address })).toBeDefined()
   })
 
-  test('of a transport and of dialers are refused by their factories', () => {
+  test('rejects unknown options and out-of-range numbers when a transport or dialer is created', () => {
     const backoffs = [{ backoff: { baseMs: 0 } }, { backoff: { maxMs: -1 } }]
     for (const options of [...each([...limits, ...times]), ...backoffs]) {
       expect(() => webSockets(options)).toThrow(invalid)
@@ -87,50 +91,53 @@ describe('invalid options', () => {
   })
 
   test.each([...limits, ...times, ...sizes, 'waitingBytesMax', 'unknown'])(
-    'of a listener are refused before a client connects: %s',
+    'rejects the listener option %s with the value 0 before a client connects',
     async (name) => {
       await expect(listen({ [name]: 0 })).rejects.toEqual(invalid)
     },
   )
 
-  test.each([70_000, -1, 1.5])('include the port %d', async (port) => {
+  test.each([70_000, -1, 1.5])('rejects the port %d', async (port) => {
     await expect(listen({ port })).rejects.toEqual(invalid)
   })
 
-  test('include a string that is not a valid port', async () => {
+  test('rejects a string that is not a valid port', async () => {
     await expect(host('a', { listen: '70000' as never })).rejects.toEqual(invalid)
     await host('a', { listen: '0' as never })
   })
 
-  test.each([false, null])('do not include %s for listen, which opens no port', async (none) => {
+  test.each([false, null])('accepts %s for listen, which opens no port', async (none) => {
     const { transport } = await host('a', { listen: none as never })
     expect(transport.port).toBeUndefined()
   })
 
-  test.each([false, null])('do not include %s for a server: the port is opened', async (none) => {
-    const where = { port: 0, server: none as never }
-    const { transport } = await host('a', { listen: where })
-    const { listener } = await listen(where)
-    expect([transport.port, listener.port]).not.toContain(undefined)
-  })
+  test.each([false, null])(
+    'accepts %s for a server option, and opens a port instead',
+    async (none) => {
+      const where = { port: 0, server: none as never }
+      const { transport } = await host('a', { listen: where })
+      const { listener } = await listen(where)
+      expect([transport.port, listener.port]).not.toContain(undefined)
+    },
+  )
 
   test.each([
     ['wss://127.0.0.1', undefined],
     ['ws://127.0.0.1', {}],
     ['http://127.0.0.1', undefined],
     ['nonsense', undefined],
-  ])('include the address %s with tls %j, in peers and in setPeer', (url, tls) => {
+  ])('rejects the peer address %s when tls is %j, both in peers and in setPeer', (url, tls) => {
     expect(() => webSockets({ tls, peers: { b: url } })).toThrow(invalid)
     expect(() => webSockets({ tls }).setPeer('b', url)).toThrow(invalid)
   })
 
-  test('include invalid peer names', () => {
+  test('rejects an invalid peer name', () => {
     const refused = expect.objectContaining({ code: 'INVALID_ARGUMENT' }) as Error
     expect(() => webSockets({ peers: { 'a/b': '' } })).toThrow(refused)
     expect(() => webSockets().setPeer('a/b', '')).toThrow(refused)
   })
 
-  test('include a secret under 16 bytes, a fifth secret, and enabling secrets by a reload', () => {
+  test('rejects a secret under 16 bytes, more than four secrets, and a reload that adds the first secret', () => {
     const secrets = ['1', '2', '3', '4', '5'].map((digit) => digit.repeat(16))
     const authenticated = (secret: WebSocketsOptions['secret']): boolean =>
       webSockets({ secret }).supports.authenticated
@@ -146,12 +153,12 @@ describe('invalid options', () => {
     expect(() => webSockets().reload({ secret: secrets[0] })).toThrow(invalid)
   })
 
-  test('include a number as a secret, which a configuration parser may produce from digits', () => {
+  test('rejects a number as a secret, which a configuration parser may produce from digits', () => {
     expect(() => webSockets({ secret: 123_456 as never })).toThrow(invalid)
   })
 })
 
-describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
+describe.each(['transport', 'listener'] as const)('the network endpoint of a %s', (of) => {
   const open = async (where: WebSocketListenerOptions, more: object = {}) => {
     if (of === 'listener') {
       const { listener, clock, log } = await listen({ ...where, ...more })
@@ -173,7 +180,7 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     ])
   })
 
-  test('accepts upgrades only on its path, and leaves a joined server open on close', async () => {
+  test('accepts upgrades only on its path, and does not close an HTTP server that the caller supplied', async () => {
     const { server } = await serve()
     const { part } = await open({ server, path: '/peers' })
     const statuses = []
@@ -194,13 +201,13 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     [{ connectionsPerAddressMax: 2 }, true, 2],
     [{ connectionsMax: 3 }, false, 3],
   ])(
-    'with %j (single client address: %s) admits %i connections',
+    'with options %j (all clients from one address: %s) admits %i connections',
     async (options, isOneAddress, expected) => {
       const server = createServer()
       const { log } = await open({ server }, options)
       let arrived = 0
       while (log.lines.length === 0 && arrived <= expected) {
-        // An unconnected socket that stays open regardless of the response.
+        // This fake socket is never connected. It ignores `end`, so it keeps counting as open.
         const socket = Object.assign(new Socket(), { end() {} })
         arrived++
         Object.defineProperty(socket, 'remoteAddress', { value: isOneAddress ? '' : `${arrived}` })
@@ -213,15 +220,18 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
   test.each([
     [undefined, 5_000],
     [700, 700],
-  ])('with handshakeTimeoutMs %s waits %i ms', async (handshakeTimeoutMs, ms) => {
-    const { part, clock, log } = await open({}, { handshakeTimeoutMs })
-    const { closed } = await raw(part.port!)
-    await clock.until(2)
-    expect(around(clock, ms, () => log.lines.length)).toEqual([0, 1])
-    await closed
-  })
+  ])(
+    'with handshakeTimeoutMs %s closes a silent socket after %i ms',
+    async (handshakeTimeoutMs, ms) => {
+      const { part, clock, log } = await open({}, { handshakeTimeoutMs })
+      const { closed } = await raw(part.port!)
+      await clock.until(2)
+      expect(around(clock, ms, () => log.lines.length)).toEqual([0, 1])
+      await closed
+    },
+  )
 
-  test('cannot be opened twice, and is released on close even if a silent socket is connected', async () => {
+  test('cannot be started twice, and releases its port on close even if a silent socket is connected', async () => {
     const { part, clock } = await open({})
     await expect(part.start(context('a'), new Inbox() as never)).rejects.toThrow(TypeError)
     const { closed } = await raw(part.port!)
@@ -235,13 +245,14 @@ describe('a transport', () => {
   test.each([
     [undefined, 3_000],
     [500, 500],
-  ])('with checkIntervalMs %s checks every %i ms', async (checkIntervalMs, ms) => {
+  ])('with checkIntervalMs %s runs a liveness check every %i ms', async (checkIntervalMs, ms) => {
     const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } })
     const a = await host('a', { peers: { b: b.url }, checkIntervalMs }, { clock })
     clock.advance(0)
     await a.inbox.until('b reachable')
-    // The first check sees the handshake's bytes. The next three fail, since no pong can arrive while the clock advances.
+    // The first check passes, because the handshake counts as traffic. The next three checks fail,
+    // because no pong can arrive while the clock advances synchronously.
     expect(around(clock, 4 * ms, () => a.inbox.lines.at(-1))).toEqual([
       'b reachable',
       'b unreachable',
@@ -252,7 +263,7 @@ describe('a transport', () => {
     [undefined, [100, 200, 400, 800, 1_000, 1_000]],
     [{ maxMs: 10_000 }, [100, 200, 400, 800, 1_600, 3_200, 6_400, 10_000]],
     [{ baseMs: 30, maxMs: 100 }, [30, 60, 100, 100]],
-  ])('with backoff %j waits at most %j ms', async (backoff, expected) => {
+  ])('with backoff %j limits successive redial delays to %j ms', async (backoff, expected) => {
     const clock = new ManualClock(setImmediate)
     const { url } = await serve(createServer((_, response) => void response.writeHead(500).end()))
     const random = { ...createRandom(1), fraction: () => 1, fork: () => random }
@@ -266,7 +277,7 @@ describe('a transport', () => {
     expect(timers.mock.calls.map(([ms]) => ms)).toEqual(expected.flatMap((ms) => [77, ms]))
   })
 
-  test('accepts setPeer before start, ignores its own name, and dials a changed address', async () => {
+  test('accepts setPeer before start, never dials itself, and dials a peer’s updated address', async () => {
     const [b, c] = [await host('b', { peers: { a: '' } }), await host('c', { peers: { a: '' } })]
     const clock = new ManualClock(setImmediate)
     const a = webSockets({ peers: { a: b.url, removed: b.url, c: '' } })
@@ -276,7 +287,7 @@ describe('a transport', () => {
     const inbox = new Inbox()
     await a.start(context('a', { clock }), inbox)
     a.setPeer('a', b.url)
-    // Two timers are pending: the liveness check and the dial of b.
+    // Two timers are pending: one for the liveness check and one for dialing b.
     expect([clock.pending, a.port]).toEqual([2, undefined])
     clock.advance(0)
     await inbox.until('b reachable')
@@ -323,7 +334,7 @@ describe('a transport', () => {
     expect(values['connections']).toBe(0)
   })
 
-  test('with tls refuses a peer without a certificate on a server that it has joined', async () => {
+  test('with tls refuses a peer without a certificate, even on an HTTP server that the caller supplied', async () => {
     const ca = await authority('ours')
     const tls = { ca: ca.cert, ...(await ca.issue({ uri: 'quorate://c/b' })) }
     const { server, url } = await serve()
@@ -333,7 +344,7 @@ describe('a transport', () => {
     expect([b.log.lines[0], b.inbox.lines]).toEqual([expect.stringContaining('no certificate'), []])
   })
 
-  test('keeps its secret if a reload with a new secret has unusable certificates', async () => {
+  test('keeps its old secret if a reload has a new secret but unusable certificates', async () => {
     const ca = await authority('ours')
     const tlsOf = async (id: string) => ({
       ca: ca.cert,
@@ -354,7 +365,7 @@ describe('a listener', () => {
   test.each([
     [undefined, 10_000],
     [500, 500],
-  ])('with checkIntervalMs %s checks every %i ms', async (checkIntervalMs, ms) => {
+  ])('with checkIntervalMs %s runs a liveness check every %i ms', async (checkIntervalMs, ms) => {
     const { listener, clock, caller } = await listen({ checkIntervalMs })
     await upgraded(listener.port!)
     expect(around(clock, 4 * ms, () => caller.lines.length)).toEqual([0, 1])
@@ -363,7 +374,7 @@ describe('a listener', () => {
   test.each([
     [{}, 8_192],
     [{ frameBytesMax: 100 }, 100],
-  ])('with %j accepts frames of %i bytes, and no larger ones', async (options, size) => {
+  ])('with options %j accepts frames of at most %i bytes', async (options, size) => {
     const limits = resolveLimits({ frameBytesMax: 8_192, commandBytesMax: 1, messageBytesMax: 1 })
     const { url, caller } = await listen(options, limits)
     const connection = await webSocketDialer().dial(url, new Caller())
@@ -384,7 +395,7 @@ describe('a listener', () => {
     [{ origins: 'https://app.test' as never }, '127.0.0.1', '101'],
     [{ origins: 'https://app.testing' as never }, '127.0.0.1', '403'],
   ])(
-    'with %j answers a browser request for the host %s with status %s',
+    'with options %j responds to a browser request whose Host header is %s with status %s',
     async (options, Host, status) => {
       const { listener } = await listen(options)
       const { socket, received } = await raw(listener.port!)
@@ -420,7 +431,7 @@ describe('a listener', () => {
     expect([listener.status, listener.port]).toEqual(['closed', undefined])
   })
 
-  test('waits one second for a client’s close frame, or until its signal is aborted', async () => {
+  test('waits up to one second for a client’s close frame when it closes, unless the signal is aborted', async () => {
     for (const ends of ['time', 'signal']) {
       const { listener, clock } = await listen()
       await upgraded(listener.port!)
@@ -469,7 +480,7 @@ describe.each([
   test.each([
     [undefined, 5_000],
     [300, 300],
-  ])('with timeoutMs %s waits %i ms, and closes its socket', async (timeoutMs, ms) => {
+  ])('with timeoutMs %s times out after %i ms and closes its socket', async (timeoutMs, ms) => {
     const { server, url } = await serve()
     const clock = new ManualClock(setImmediate)
     const caller = new Caller()
@@ -483,7 +494,7 @@ describe.each([
   test.each([
     [undefined, 16_777_216],
     [100, 100],
-  ])('with frameBytesMax %s sends frames of %i bytes', async (frameBytesMax, size) => {
+  ])('with frameBytesMax %s sends frames of at most %i bytes', async (frameBytesMax, size) => {
     const { url } = await listen()
     const connection = await dial(url, { frameBytesMax })
     const outcomes = [size + 1, size].map((length) => connection.send(new Uint8Array(length)))
@@ -493,32 +504,38 @@ describe.each([
   test.each([
     [undefined, 8_388_608],
     [1_000, 1_000],
-  ])('with queueBytesMax %s queues %i bytes, as its listener does', async (queueBytesMax, size) => {
-    const { url, caller } = await listen({ queueBytesMax })
-    for (const connection of [await dial(url, { queueBytesMax }), caller.connection!]) {
-      // A frame in the queue counts 64 bytes more.
-      const outcomes = [0, size - 63, size - 64].map((n) => connection.send(new Uint8Array(n)))
-      expect(outcomes).toEqual(['queued', 'dropped', 'queued'])
-    }
-  })
+  ])(
+    'with queueBytesMax %s queues at most %i bytes, and so does the listener',
+    async (queueBytesMax, size) => {
+      const { url, caller } = await listen({ queueBytesMax })
+      for (const connection of [await dial(url, { queueBytesMax }), caller.connection!]) {
+        // Each queued frame is charged 64 bytes of overhead in addition to its length.
+        const outcomes = [0, size - 63, size - 64].map((n) => connection.send(new Uint8Array(n)))
+        expect(outcomes).toEqual(['queued', 'dropped', 'queued'])
+      }
+    },
+  )
 
   test.each([
     ['a text message', 'text'],
     ['over the limit', Uint8Array.of(3, 1, 2, 3)],
-  ])('ends a connection for %s', async (reason, message) => {
-    const { server, url } = await serve()
-    const closed = new Promise((resolve) => {
-      new WebSocketServer({ server }).on('connection', (ws) =>
-        ws.on('close', resolve).send(message),
-      )
-    })
-    const caller = new Caller()
-    await dial(url, { frameBytesMax: 2 }, caller)
-    await closed
-    expect(caller.lines).toEqual([expect.stringContaining(reason)])
-  })
+  ])(
+    'closes the connection on an invalid message and gives the reason "%s"',
+    async (reason, message) => {
+      const { server, url } = await serve()
+      const closed = new Promise((resolve) => {
+        new WebSocketServer({ server }).on('connection', (ws) =>
+          ws.on('close', resolve).send(message),
+        )
+      })
+      const caller = new Caller()
+      await dial(url, { frameBytesMax: 2 }, caller)
+      await closed
+      expect(caller.lines).toEqual([expect.stringContaining(reason)])
+    },
+  )
 
-  test('leaves no abort listener or connection timeout once it is connected', async () => {
+  test('removes its abort listener and cancels its connect timeout once it is connected', async () => {
     const { url, caller } = await listen()
     const clock = new ManualClock(setImmediate)
     const { signal } = new AbortController()
@@ -530,7 +547,7 @@ describe.each([
     expect([caller.lines, getEventListeners(signal, 'abort')]).toEqual([['still here'], []])
   })
 
-  test('closes with a reason of any length and alphabet, and leaves no timer', async () => {
+  test('escapes and truncates a long non-ASCII close reason, and leaves no pending timer', async () => {
     const { url, caller } = await listen()
     const clock = new ManualClock(setImmediate)
     const connection = await dial(url, { clock })
@@ -545,7 +562,7 @@ describe('a dialer', () => {
   test.each([
     [undefined, 10_000],
     [500, 500],
-  ])('with checkIntervalMs %s checks every %i ms', async (checkIntervalMs, ms) => {
+  ])('with checkIntervalMs %s runs a liveness check every %i ms', async (checkIntervalMs, ms) => {
     const { url } = await listen()
     const clock = new ManualClock(setImmediate)
     const caller = new Caller()
@@ -557,15 +574,18 @@ describe('a dialer', () => {
     [403, 'UNAUTHORIZED'],
     [404, 'UNAVAILABLE'],
     [302, 'UNAVAILABLE'],
-  ])('reports status %i as %s, and follows no redirection', async (status, code) => {
-    const { url: location } = await listen()
-    const { url } = await serve(
-      createServer((_, response) => void response.writeHead(status, { location }).end()),
-    )
-    await expect(webSocketDialer().dial(url, new Caller())).rejects.toMatchObject({ code })
-  })
+  ])(
+    'reports HTTP status %i as %s, and does not follow the Location header',
+    async (status, code) => {
+      const { url: location } = await listen()
+      const { url } = await serve(
+        createServer((_, response) => void response.writeHead(status, { location }).end()),
+      )
+      await expect(webSocketDialer().dial(url, new Caller())).rejects.toMatchObject({ code })
+    },
+  )
 
-  test('for browsers fails with NOT_SUPPORTED if the platform has no WebSocket', async () => {
+  test('fails with NOT_SUPPORTED in a browser that has no WebSocket', async () => {
     vi.stubGlobal('WebSocket', undefined)
     await expect(browserDialer().dial('ws://127.0.0.1', new Caller())).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',

@@ -1,21 +1,24 @@
-// The messages that explain why there is no connection to a peer.
+// Tests the diagnostic messages that explain why a host has no connection to a peer.
 import { describe, expect, test } from 'vitest'
 import { dialFailure, loopbackHint } from '../src/peer-causes.ts'
 
-test('a failed dial names the address without credentials, and escapes the reason', () => {
+test('the message for a failed dial omits credentials from the address and escapes control characters', () => {
   const url = 'ws://ada:password@b.example:7001/peers?token=secret'
   expect(dialFailure('a', 'b', url, 'getaddrinfo ENOTFOUND b.example\u001b')).toBe(
     'a cannot reach b at ws://b.example:7001/peers: the name does not resolve (getaddrinfo ENOTFOUND b.example\\u001b)',
   )
 })
 
-describe('the loopback hint', () => {
+describe('the hint that a host listens only on loopback', () => {
   test.each([
     ['127.0.0.1', 'ws://a:7001/', '', 'but its address is ws://a:7001'],
     ['::1', undefined, 'ws://10.0.0.2:7001/', 'which other machines cannot reach'],
-  ])('is given for a listener on %s with the address %s', (bound, own, peer, expected) => {
-    expect(loopbackHint('a', bound, own, peer)).toContain(expected)
-  })
+  ])(
+    'is given for a host that is bound to %s and whose configured address is %s',
+    (bound, own, peer, expected) => {
+      expect(loopbackHint('a', bound, own, peer)).toContain(expected)
+    },
+  )
 
   test.each([
     ['0.0.0.0', 'ws://a:7001/', 'ws://b:7001/'],
@@ -23,7 +26,10 @@ describe('the loopback hint', () => {
     ['127.0.0.1', undefined, 'ws://[::1]:7002/'],
     ['127.0.0.1', '', 'ws://b:7001/'],
     [undefined, 'ws://a:7001/', 'ws://b:7001/'],
-  ])('is not given for a listener on %s with the address %s', (bound, own, peer) => {
-    expect(loopbackHint('a', bound, own, peer)).toBeUndefined()
-  })
+  ])(
+    'is not given for a host that is bound to %s and whose configured address is %s',
+    (bound, own, peer) => {
+      expect(loopbackHint('a', bound, own, peer)).toBeUndefined()
+    },
+  )
 })

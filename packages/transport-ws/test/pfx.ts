@@ -1,6 +1,9 @@
-// Node cannot write PKCS #12, so this file comes from `openssl pkcs12 -export`.
+// Node cannot write PKCS #12, so this fixture was generated with `openssl pkcs12 -export`.
 
-/** A self-signed certificate of the host `a`, valid from 2000 to 9999, with its key and itself as the authority. */
+/**
+ * A PKCS #12 bundle with a self-signed certificate for host `a` and its private key. The
+ * certificate is valid from the year 2000 to 9999, and is also included as the CA.
+ */
 export const pfx = Buffer.from(
   `MIIFjAIBAzCCBUIGCSqGSIb3DQEHAaCCBTMEggUvMIIFKzCCA+IGCSqGSIb3DQEHBqCCA9MwggPPAgEAMIIDyAYJKoZIhvcN
 AQcBMFcGCSqGSIb3DQEFDTBKMCkGCSqGSIb3DQEFDDAcBAj52CqDC5FPpgICCAAwDAYIKoZIhvcNAgkFADAdBglghkgBZQME

@@ -1,4 +1,5 @@
-// Raw sockets that write WebSocket frames directly, so that tests can send input that a library would refuse to send.
+// Helpers that write WebSocket frames directly to raw sockets, so that tests can send input that a
+// WebSocket library would refuse to send.
 import { connect, type Socket } from 'node:net'
 
 /** A TCP connection, the bytes received so far, and a promise that resolves when it closes. */
@@ -8,9 +9,10 @@ export interface RawSocket {
   readonly closed: Promise<void>
 }
 
-/** Connects; `to` is a port, or the path of a socket. */
+/** Opens a raw connection. `to` is a loopback port or the path of a Unix socket. */
 export async function raw(to: number | string, localPort?: number): Promise<RawSocket> {
-  // `localAddress` makes Node bind the socket even for port 0, so that other connections do not share its port.
+  // Setting `localAddress` makes Node bind the socket even if `localPort` is 0. Binding keeps other
+  // connections from using the same local port.
   const here = localPort === undefined ? {} : { localAddress: '127.0.0.1', localPort }
   const socket = connect(
     typeof to === 'string' ? { path: to } : { port: to, host: '127.0.0.1', ...here },
@@ -39,7 +41,7 @@ export function upgradeRequest(headers: Readonly<Record<string, string>> = {}, p
   return `GET ${path} HTTP/1.1\r\n${lines.join('\r\n')}\r\n\r\n`
 }
 
-/** A raw socket that has been upgraded. */
+/** Opens a raw connection, requests a WebSocket upgrade and waits for the response headers. */
 export async function upgraded(to: number | string): Promise<RawSocket> {
   const each = await raw(to)
   each.socket.write(upgradeRequest())
@@ -58,7 +60,7 @@ export interface FrameOptions {
   readonly length?: number
 }
 
-/** One WebSocket frame (RFC 6455, section 5.2). */
+/** Encodes one WebSocket frame (RFC 6455, section 5.2). */
 export function frame(payload: Uint8Array | string, options: FrameOptions = {}): Buffer {
   const { opcode = 2, fin = true, rsv1 = false, masked = true } = options
   const body = Buffer.from(payload as Uint8Array)

@@ -31,7 +31,7 @@ export function context(host: string, over: Partial<TransportContext> = {}): Tra
 export const bytes = (value: string): Uint8Array => new TextEncoder().encode(value)
 export const text = (value: Uint8Array): string => new TextDecoder().decode(value)
 
-/** Lines that can be waited for. */
+/** Records lines of text, and lets a test wait until an expected line appears. */
 export class Log {
   readonly lines: string[] = []
   #waiting: (() => void)[] = []
@@ -59,7 +59,7 @@ export class Inbox extends Log implements TransportHandlers {
   onPeer = (peer: string, state: string): void => this.add(`${peer} ${state}`)
 }
 
-/** Handlers for either end of a client connection that record its frames and its close reason. */
+/** Records the received frames and the close reason at either end of a client connection. */
 export class Caller extends Log implements ConnectionHandlers {
   readonly frames: Uint8Array[] = []
   connection: Connection | undefined
@@ -70,7 +70,7 @@ export class Caller extends Log implements ConnectionHandlers {
   onClose = (reason: string): void => this.add(`closed: ${reason}`)
 }
 
-/** A logger whose lines can be waited for: the message, then its fields as JSON. */
+/** Returns a logger that adds each entry to `log` as the message followed by its JSON fields. */
 export function loggerTo(log: Log): Logger {
   const write = (fields: LogFields, message: string): void => {
     log.add(`${message} ${JSON.stringify(fields)}`)
@@ -88,7 +88,7 @@ export interface TestHost {
 
 const started = new Set<TestHost>()
 
-/** Starts one host on a free port of the loopback. */
+/** Starts one host on a free loopback port. */
 export async function host(
   id: string,
   options: WebSocketsOptions = {},
@@ -104,7 +104,7 @@ export async function host(
   return each
 }
 
-/** Starts hosts that all know each other. */
+/** Starts one host per ID, and configures each host with all the others as peers. */
 export async function cluster(
   ids: readonly string[],
   options: WebSocketsOptions = {},
@@ -117,7 +117,7 @@ export async function cluster(
   return hosts
 }
 
-/** For `afterEach`: closes every host that the test started. */
+/** Closes every host that the test started. Pass this function to `afterEach`. */
 export async function closeHosts(): Promise<void> {
   const hosts = [...started]
   started.clear()

@@ -1,4 +1,5 @@
-// The send queue in isolation: its size limit, its two lanes, and how it batches frames into messages.
+// Tests the send queue: its size limit, its two lanes (fast and bulk), and how it batches frames
+// into messages.
 import { describe, expect, test } from 'vitest'
 import { readFrames } from '../src/batch.ts'
 import { SendQueue } from '../src/send-queue.ts'
@@ -7,7 +8,7 @@ const frames = (message: Uint8Array, before = 0, after = 0): number[] =>
   readFrames(message, before, message.length - after, 1_000_000).map((frame) => frame.length)
 
 describe('a queue of 10,000 bytes', () => {
-  test('refuses the frame that does not fit, and keeps what it has', () => {
+  test('refuses a frame that does not fit, and keeps the frames already queued', () => {
     const queue = new SendQueue(10_000)
     expect(queue.offer(new Uint8Array(6_000), 'fast')).toBe(true)
     expect(queue.offer(new Uint8Array(4_000), 'fast')).toBe(false)
@@ -23,7 +24,7 @@ describe('a queue of 10,000 bytes', () => {
     expect(queue.offer(new Uint8Array(0), 'fast')).toBe(false)
   })
 
-  test('overwrites all of a message’s uninitialised memory except the reserved bytes', () => {
+  test('overwrites every byte of an uninitialised message buffer except the bytes reserved for the caller', () => {
     const filled = (bytes: number): Uint8Array<ArrayBuffer> => new Uint8Array(bytes).fill(255)
     const queue = new SendQueue(10_000, filled)
     for (const bytes of [0, 1, 127, 128, 3_000]) queue.offer(new Uint8Array(bytes), 'fast')
@@ -52,7 +53,7 @@ describe('a queue of 10,000 bytes', () => {
   })
 })
 
-test('a message holds fast frames up to the target size, or one bulk frame, plus the reserved bytes', () => {
+test('take builds a message from either fast frames up to the target size or a single bulk frame', () => {
   const queue = new SendQueue(1_000_000)
   for (let count = 0; count < 10; count++) queue.offer(new Uint8Array(100), 'fast')
   for (let count = 0; count < 2; count++) queue.offer(new Uint8Array(300), 'bulk')

@@ -1,5 +1,5 @@
-// Starts and stops hosts and clients repeatedly, and checks that no socket, timer, listener or heap memory leaks.
-// QUORATE_SOAK_ROUNDS sets the number of rounds.
+// Starts and stops hosts and clients repeatedly, and checks that no socket, timer, listener or heap
+// memory leaks. QUORATE_SOAK_ROUNDS sets the number of rounds.
 import { getEventListeners } from 'node:events'
 import { createServer } from 'node:http'
 import { setFlagsFromString } from 'node:v8'
@@ -14,12 +14,16 @@ const ROUNDS = Number(process.env['QUORATE_SOAK_ROUNDS'] ?? 30)
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
 
-/** The process's active handles, of the kinds that a transport creates. */
+/**
+ * Returns the process's active handles of the kinds that a transport creates: sockets and timers.
+ */
 function handles(): string[] {
   return process.getActiveResourcesInfo().filter((kind) => /TCP|TLS|Timeout|Immediate/.test(kind))
 }
 
-/** Waits for closing handles to go away, and returns those that remain in excess of `before`. */
+/**
+ * Waits for handles to finish closing, and returns the remaining handles that are not in `before`.
+ */
 async function leftOver(before: readonly string[]): Promise<string[]> {
   const more = (): string[] => {
     const rest = [...before]
@@ -30,13 +34,13 @@ async function leftOver(before: readonly string[]): Promise<string[]> {
     })
   }
   for (let turn = 0; turn < 100_000 && more().length > 0; turn++) {
-    // `vi.waitUntil` would have timers of its own among the handles.
+    // Poll manually, because the timers of `vi.waitUntil` would be counted as handles.
     await new Promise<void>((resolve) => setTimeout(resolve, 1))
   }
   return more()
 }
 
-/** The system clock, with a count of its pending timers. */
+/** Wraps the system clock to count its pending timers. */
 function countingClock(): Clock & { readonly timers: () => number } {
   const system = systemClock()
   const set = new Set<Timer>()
@@ -120,7 +124,7 @@ test('repeatedly starting and stopping hosts and clients leaks no handles, timer
   expect(grown).toBeLessThan(2 * 1_048_576)
 })
 
-test('closing removes all listeners from a joined server, and leaves the server listening', async () => {
+test('closing a transport and a listener removes their event handlers from a shared HTTP server, which keeps listening', async () => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const listeners = (): number[] =>
@@ -140,12 +144,12 @@ test('closing removes all listeners from a joined server, and leaves the server 
   await new Promise<void>((resolve) => server.close(() => resolve()))
 })
 
-test('close at a random point during connection setup resolves and leaks no handles', async () => {
+test('closing a transport at a random point during connection setup completes and leaks no handles', async () => {
   const random = createRandom(Number(process.env['QUORATE_SEED'] ?? 11))
   const before = handles()
   for (let round = 0; round < 25; round++) {
     const hosts = await cluster(['a', 'b', 'c'])
-    // Wait a random number of event loop turns, from none to enough for some handshakes.
+    // Wait a random number of event loop turns. The longest wait lets some handshakes finish.
     for (let turn = random.below(40); turn > 0; turn--) {
       await new Promise<void>((resolve) => setImmediate(resolve))
     }

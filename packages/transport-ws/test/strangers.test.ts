@@ -1,5 +1,6 @@
-// Misbehaving clients and peers: too many connections, slow or oversized requests, disallowed origins, and invalid WebSocket
-// traffic. Each offender is disconnected, and other connections are unaffected.
+// Tests misbehaving clients and peers: too many connections, slow or oversized requests, disallowed
+// origins, and invalid WebSocket traffic. Each offender must be disconnected without affecting
+// other connections.
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { AddressInfo, Socket } from 'node:net'
 import { createServer, type Server } from 'node:http'
@@ -30,7 +31,7 @@ let listener: WebSocketListener
 let clock: ManualClock
 let log: Log
 let callers: Caller[]
-/** Servers that a listener or transport has joined. They are closed after each test. */
+/** HTTP servers that a test passed to a listener or transport. They are closed after each test. */
 const servers: Server[] = []
 
 async function listening(): Promise<Server> {
@@ -54,7 +55,10 @@ async function listen(options: WebSocketListenerOptions = {}): Promise<number> {
   return listener.port!
 }
 
-/** Closes the listener. Raw sockets do not answer a close frame, so the clock is advanced past the close timeout. */
+/**
+ * Closes the listener. Raw sockets do not respond to a close frame, so this function advances the
+ * clock to trigger the close timeout.
+ */
 async function closeListener(): Promise<void> {
   const closing = listener?.close()
   clock?.advance(1_000)
@@ -100,7 +104,7 @@ describe('connection limits:', () => {
     expect(callers).toHaveLength(1)
   })
 
-  test('the limit applies on a joined server', async () => {
+  test('the total limit applies on an HTTP server that the caller supplied', async () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, connectionsMax: 1 })
@@ -111,7 +115,7 @@ describe('connection limits:', () => {
     expect(second.received()).toMatch(/^HTTP\/1\.1 503 /)
   })
 
-  test('the limit applies on a Unix socket, where clients have no address', async () => {
+  test('the total limit applies on a Unix socket, where clients have no address', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-'))
     const path = join(directory, 'socket')
     const server = createServer()
@@ -144,7 +148,7 @@ describe('timeouts:', () => {
       'sends a request whose body never completes',
       'POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 10\r\n\r\n1',
     ],
-  ])('a socket that %s is closed after the deadline', async (_name, text) => {
+  ])('a socket that %s is closed after the handshake timeout', async (_name, text) => {
     const port = await listen()
     const timers = clock.pending
     const slow = await raw(port)
@@ -156,14 +160,15 @@ describe('timeouts:', () => {
     await stillServes(port)
   })
 
-  describe('a client that reconnects from the same port before its previous socket is reported closed', () => {
+  describe('a client that reconnects from the same port before the server sees its previous socket close', () => {
     const back = async (): Promise<RawSocket> => {
       const port = await listen()
       const timers = clock.pending
       const first = await raw(port, 0)
       await clock.until(timers + 1)
       const { localPort } = first.socket
-      // Reset and reconnect before the event loop polls again, so that the server sees the first socket close last.
+      // Reset the first socket and reconnect before the event loop polls again. The server then
+      // sees the new connection before it sees the first socket close.
       first.socket.resetAndDestroy()
       const second = await raw(port, localPort)
       await first.closed
@@ -174,14 +179,14 @@ describe('timeouts:', () => {
       return second
     }
 
-    test('has a deadline of its own', async () => {
+    test('gets its own handshake timeout', async () => {
       const second = await back()
       clock.advance(5_000)
       await second.closed
       expect(callers).toHaveLength(1)
     })
 
-    test('is let in', async () => {
+    test('is upgraded to a WebSocket', async () => {
       const second = await back()
       second.socket.write(upgradeRequest())
       await new Promise<void>((resolve) => second.socket.once('data', () => resolve()))
@@ -190,7 +195,7 @@ describe('timeouts:', () => {
     })
   })
 
-  test('headers one byte at a time do not extend the deadline', async () => {
+  test('sending a request one byte at a time does not extend the handshake timeout', async () => {
     const port = await listen()
     const timers = clock.pending
     const slow = await raw(port)
@@ -204,7 +209,7 @@ describe('timeouts:', () => {
     expect(callers).toHaveLength(0)
   })
 
-  test('a peer that upgrades but sends no hello is disconnected, and the reason is logged', async () => {
+  test('a peer that upgrades but sends no hello message is disconnected, and the reason is logged', async () => {
     const manual = new ManualClock(setImmediate)
     const a = await host('a', {}, { clock: manual })
     const timers = manual.pending
@@ -247,14 +252,14 @@ describe('timeouts:', () => {
 
   test('a client that stops responding is disconnected', async () => {
     const port = await listen()
-    // This client answers no pings, like a machine that has lost power.
+    // This client does not respond to pings, like a machine that has lost power.
     await upgraded(port)
     for (let check = 0; check < 4; check++) clock.advance(10_000)
     await callers[0]!.until('closed: the other side does not respond')
     expect(callers[0]!.lines).toHaveLength(1)
   })
 
-  test('the closing side is notified immediately, even if the other side never responds', async () => {
+  test('closing a connection calls the local onClose handler even if the client never responds', async () => {
     const port = await listen()
     await upgraded(port)
     callers[0]!.connection!.close('enough')
@@ -262,13 +267,14 @@ describe('timeouts:', () => {
     expect(callers[0]!.lines).toEqual(['closed: enough'])
   })
 
-  test('a client that answers pings stays connected', async () => {
+  test('a client that responds to pings stays connected', async () => {
     const port = await listen()
     const ws = new WebSocket(`ws://127.0.0.1:${port}`)
     await new Promise<void>((resolve) => ws.once('open', () => resolve()))
     let pings = 0
     ws.on('ping', () => pings++)
-    // The first check sees the upgrade request, and every second check sees a pong. The client sends nothing else.
+    // The client sends nothing but pongs. The first liveness check counts the upgrade request as
+    // traffic. After that, checks alternate between sending a ping and seeing its pong.
     for (let check = 0; check < 9; check++) {
       clock.advance(10_000)
       while (pings < Math.ceil(check / 2)) {
@@ -292,7 +298,7 @@ describe('size limits:', () => {
     expect(a.inbox.lines).toEqual([])
   })
 
-  describe('clients that together exceed waitingBytesMax:', () => {
+  describe('when clients together exceed waitingBytesMax,', () => {
     const closed = (): string[] =>
       callers.flatMap(({ lines }) => lines.filter((line) => line.startsWith('closed')))
 
@@ -308,7 +314,7 @@ describe('size limits:', () => {
       expect([callers[0]!.lines, callers[2]!.lines]).toEqual([[], []])
     })
 
-    test('a message in tiny chunks is charged for the memory overhead of each chunk', async () => {
+    test('a client that sends a message in tiny chunks is disconnected because of the memory overhead per chunk', async () => {
       const port = await listen({ waitingBytesMax: 1_500_000 })
       const each = await upgraded(port)
       each.socket.setNoDelay(true)
@@ -327,7 +333,8 @@ describe('size limits:', () => {
         busy.socket.write(frame(Buffer.concat([BATCH_OF_ONE, new Uint8Array(1_000_000)])))
         await callers[0]!.until((lines) => lines.length > count)
       }
-      // Bytes in the operating system's buffers do not count, so send enough to back up into this process.
+      // Bytes in the operating system's buffers do not count, so send more than those buffers can
+      // hold.
       for (let count = 0; count < 8; count++) (await upgraded(port)).socket.pause()
       const stuck = callers.slice(1)
       for (let round = 0; round < 120 && closed().length === 0; round++) {
@@ -339,7 +346,7 @@ describe('size limits:', () => {
     })
   })
 
-  describe('after its handshake was refused a peer', () => {
+  describe('a peer that stays connected after its handshake was refused', () => {
     const refused = async (manual: ManualClock): Promise<RawSocket & { ofHost: () => Socket }> => {
       const server = createServer()
       let ofHost: Socket | undefined
@@ -393,31 +400,31 @@ describe('invalid or unusual WebSocket traffic:', () => {
     ['an empty message', frame('')],
     ['a batch with a truncated frame', frame(Uint8Array.of(5, 1, 2))],
     ['an unmasked message', frame(Uint8Array.of(1, 65), { masked: false })],
-    ['a compressed message that was never agreed on', frame('x', { rsv1: true })],
+    ['a compressed message when compression was not negotiated', frame('x', { rsv1: true })],
     ['an unknown opcode', frame('x', { opcode: 3 })],
-    ['a continuation without a start', frame('x', { opcode: 0 })],
+    ['a continuation frame without an initial frame', frame('x', { opcode: 0 })],
     [
       'a new message inside a fragmented message',
       Buffer.concat([frame('a', { fin: false }), frame('b')]),
     ],
-    ['a control frame in fragments', frame('x', { opcode: 9, fin: false })],
+    ['a fragmented control frame', frame('x', { opcode: 9, fin: false })],
     ['a control frame of 126 bytes', frame('x'.repeat(126), { opcode: 9 })],
-    ['a close frame of one byte', frame('x', { opcode: 8 })],
-    ['a close frame of a forbidden code', frame(Uint8Array.of(0x03, 0xed), { opcode: 8 })],
-    ['a length of 2^63', frame('', { length: 2 ** 53 })],
-    ['a length of 2^32 - 1', frame('', { length: 2 ** 32 - 1 })],
-    ['a length one over the limit', frame('', { length: 1_000_000 })],
+    ['a close frame with a one-byte payload', frame('x', { opcode: 8 })],
+    ['a close frame with a reserved status code', frame(Uint8Array.of(0x03, 0xed), { opcode: 8 })],
+    ['a declared payload length of 2^53', frame('', { length: 2 ** 53 })],
+    ['a declared payload length of 2^32 - 1', frame('', { length: 2 ** 32 - 1 })],
+    ['a declared payload length over the size limit', frame('', { length: 1_000_000 })],
     [
-      'more fragments than a message may have',
+      'a message with too many fragments',
       () =>
         Buffer.concat([
           frame('', { fin: false }),
           ...Array.from({ length: 16_385 }, () => frame('', { opcode: 0, fin: false })),
         ]),
     ],
-    ['HTTP where frames are expected', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
+    ['an HTTP request after the upgrade', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
   ]
-  test.each(cases)('%s ends the connection', async (_name, input) => {
+  test.each(cases)('%s closes the connection', async (_name, input) => {
     const port = await listen({ frameBytesMax: 10_000 })
     const bad = await upgraded(port)
     bad.socket.write(typeof input === 'function' ? input() : input)
@@ -452,7 +459,7 @@ describe('invalid or unusual WebSocket traffic:', () => {
     flood.socket.destroy()
   })
 
-  test('messages are decoded whether several share a chunk or each byte has its own', async () => {
+  test('messages are decoded both when several arrive in one chunk and when they arrive byte by byte', async () => {
     const port = await listen()
     const each = await upgraded(port)
     each.socket.write(
@@ -468,7 +475,7 @@ describe('invalid or unusual WebSocket traffic:', () => {
     each.socket.destroy()
   })
 
-  test('part of a frame at the end of a connection is not delivered', async () => {
+  test('a frame that is incomplete when the connection closes is not delivered', async () => {
     const port = await listen()
     const each = await upgraded(port)
     each.socket.end(
@@ -531,16 +538,16 @@ describe('origins and paths:', () => {
     expect(await status(headers)).toBe(expected)
   })
 
-  test('another path gets status 404, and the query string is ignored', async () => {
+  test('an upgrade for an unknown path gets status 404, and the query string is ignored when matching the path', async () => {
     expect(await status({}, '/other')).toBe('404')
     expect(await status({}, '/?query=is+ignored')).toBe('101')
   })
 
-  test('a path that no listener of a shared server answers is not found after the deadline', async () => {
+  test('on a shared server, an upgrade for a path that no listener handles gets status 404 after the handshake timeout', async () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, path: '/client' })
-    // Another upgrade listener responds on its own path, after a delay.
+    // A second upgrade listener handles the path `/its`, and responds asynchronously.
     const claimed = new Promise<Socket>((resolve) => {
       server.on('upgrade', ({ url }, socket) => void (url === '/its' && resolve(socket as Socket)))
     })
@@ -576,9 +583,10 @@ describe('origins and paths:', () => {
 
   test.each([
     ['', '/client', '400'],
-    [' to a path that nothing answers', '/other', '404'],
+    [' for an unknown path', '/other', '404'],
   ])('an upgrade with a body%s is refused', async (_name, path, expected) => {
-    // From version 24 on, Node hands over a stream in place of the socket while the body has not come.
+    // Since version 24, Node passes a stream instead of the socket to the 'upgrade' event if the
+    // request body has not arrived yet. This test simulates that behaviour.
     const front = await listening()
     const server = createServer()
     front.on('upgrade', (request, socket, head) => {

@@ -1,4 +1,5 @@
-// Multiple CRLs, and certificates and keys that Node accepts without an error but cannot use.
+// Tests TLS options with several certificate revocation lists (CRLs), and with certificates and
+// keys that Node accepts without an error but cannot use.
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:https'
@@ -27,7 +28,7 @@ async function tlsOf(id: string, claims?: Claims): Promise<Credentials & { ca: s
   return { ca: ca.cert, ...(await ca.issue({ dns: id, ...claims })) }
 }
 
-/** Lets a host dial; resolves with `reachable`, or with its log if the attempt fails. */
+/** Makes `from` dial `to`. Resolves with `'reachable'`, or on failure with the log of `from`. */
 function dial(from: TestHost, to: TestHost): Promise<string> {
   to.transport.setPeer(from.id, '')
   from.transport.setPeer(to.id, to.url)
@@ -50,22 +51,28 @@ async function listen(options: WebSocketListenerOptions): Promise<WebSocketListe
 }
 
 describe('every CRL in an array is applied', () => {
-  /** Our CA's CRL comes second. If it were ignored, every certificate would be refused. */
+  /**
+   * Returns two CRLs: the first from an unrelated CA, the second from the test's CA. If the second
+   * CRL were ignored, every certificate would be refused because its issuer has no CRL.
+   */
   async function lists(...revoked: Credentials[]): Promise<string[]> {
     const other = await authority('another authority')
     return [await other.revoke(), await ca.revoke(...revoked)]
   }
 
-  test.each(['the start', 'a reload'])('between hosts, after %s', async (when) => {
-    const revoked = await tlsOf('r')
-    const own = await tlsOf('a')
-    const tls = { ...own, crl: await lists(revoked) }
-    const a = await host('a', { tls: when === 'the start' ? tls : own })
-    if (when === 'a reload') a.transport.reload({ tls })
-    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
-    expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
-    expect(await dial(a, await host('r', { tls: revoked }))).toMatch(/revoked/i)
-  })
+  test.each(['the start', 'a reload'])(
+    'between hosts, when the array is passed at %s',
+    async (when) => {
+      const revoked = await tlsOf('r')
+      const own = await tlsOf('a')
+      const tls = { ...own, crl: await lists(revoked) }
+      const a = await host('a', { tls: when === 'the start' ? tls : own })
+      if (when === 'a reload') a.transport.reload({ tls })
+      expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+      expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
+      expect(await dial(a, await host('r', { tls: revoked }))).toMatch(/revoked/i)
+    },
+  )
 
   test('between a client and a listener', async () => {
     const tls = { ...(await tlsOf('a')), crl: await lists() }
@@ -81,15 +88,15 @@ describe('every CRL in an array is applied', () => {
   })
 })
 
-describe('a key whose type differs from the certificate’s', () => {
+describe('a private key whose type does not match the certificate', () => {
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
 
-  test('is refused at the start of a host with a port of its own', async () => {
+  test('is refused at startup by a host that opens its own port', async () => {
     const tls = { ...(await tlsOf('a')), key }
     await expect(host('a', { tls })).rejects.toThrow(refused)
   })
 
-  test('only causes a warning on a joined server, which has its own key', async () => {
+  test('only causes a warning if the host uses an existing HTTPS server, which has its own key', async () => {
     const tls = await tlsOf('a')
     const server = createServer({ ...tls, requestCert: true }).listen(0, '127.0.0.1')
     onTestFinished(() => void server.close())
@@ -99,17 +106,17 @@ describe('a key whose type differs from the certificate’s', () => {
     expect(await dial(await host('b', { tls: await tlsOf('b') }), a)).toBe('reachable')
   })
 
-  test('is refused at the start of a listener, unless a callback chooses the certificates', async () => {
+  test('is refused at the start of a listener, unless SNICallback chooses the certificates', async () => {
     const tls = { ...(await tlsOf('a')), key }
     await expect(listen({ tls })).rejects.toThrow(refused)
     await listen({ tls: { ...tls, SNICallback: (_name, done) => done(null) } })
   })
 })
 
-describe('a reload', () => {
+describe('reloading the TLS options', () => {
   const expired = { fromDays: -3, toDays: -1 }
 
-  /** A certificate with its key, on a curve that TLS 1.3 does not have. */
+  /** Returns a certificate and key that use an elliptic curve that TLS 1.3 does not support. */
   async function unsupported(): Promise<PeerTlsOptions> {
     const pair = generateKeyPairSync('ec', { namedCurve: 'secp256k1' })
     const publicKey = new Uint8Array(pair.publicKey.export({ type: 'spki', format: 'der' }))
@@ -121,8 +128,8 @@ describe('a reload', () => {
     ['an expired certificate', () => tlsOf('a', expired), /expired on .*: renew/],
     ['a key that TLS cannot use', unsupported, /no TLS handshake/],
     ['a missing key', async () => ({ ...(await tlsOf('a')), key: undefined }), /no TLS handshake/],
-    ['a CA without a certificate and key', async () => ({ ca: ca.cert }), /no TLS handshake/],
-  ])('refuses %s, and keeps the previous files', async (_name, next, reason) => {
+    ['options that contain only a CA', async () => ({ ca: ca.cert }), /no TLS handshake/],
+  ])('refuses %s, and keeps the previous options', async (_name, next, reason) => {
     const a = await host('a', { tls: await tlsOf('a') })
     const tls = await next()
     expect(() => a.transport.reload({ tls })).toThrow(refused)
@@ -131,15 +138,18 @@ describe('a reload', () => {
     expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
   })
 
-  test.each(['ca', 'cert', 'key'])('refuses an empty %s after pfx', async (name) => {
-    const a = await host('a', { tls: { pfx } })
-    const tls = await tlsOf('a')
-    expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
-    a.transport.reload({ tls: { pfx, ca: '' } })
-    a.transport.reload({ tls })
-    expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
-    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
-  })
+  test.each(['ca', 'cert', 'key'])(
+    'refuses an empty %s option if the host started with a pfx bundle',
+    async (name) => {
+      const a = await host('a', { tls: { pfx } })
+      const tls = await tlsOf('a')
+      expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
+      a.transport.reload({ tls: { pfx, ca: '' } })
+      a.transport.reload({ tls })
+      expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
+      expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+    },
+  )
 
   test('accepts an unchanged CA list that contains an empty file', async () => {
     const authorities = [ca.cert, '']
@@ -147,12 +157,14 @@ describe('a reload', () => {
       tls: { ...(await tlsOf('a')), ca: authorities },
       listen: undefined,
     })
-    // The certificate lacks `serverAuth`, so the trial handshake does not trust it.
+    // A reload tests the new options in a TLS handshake of the host with itself. That handshake
+    // does not trust this certificate, which lacks `serverAuth`. The reload must not blame the
+    // empty CA file for that.
     a.transport.reload({ tls: { ...(await tlsOf('a', { usage: 'client' })), ca: authorities } })
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
   })
 
-  test('of a host that only dials refuses a missing key, and needs no serverAuth', async () => {
+  test('refuses a missing key but accepts a client-only certificate if the host only dials', async () => {
     const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
     const tls = await tlsOf('a', { usage: 'client' })
     expect(() => a.transport.reload({ tls: { ...tls, key: undefined } })).toThrow(refused)
@@ -162,14 +174,14 @@ describe('a reload', () => {
 
   test.each<[string, () => Promise<PeerTlsOptions>]>([
     ['an expired certificate', () => tlsOf('a', expired)],
-    ['no certificate', async () => ({ ca: ca.cert })],
-  ])('of a host without a port of its own only warns of %s', async (_name, next) => {
+    ['a missing certificate', async () => ({ ca: ca.cert })],
+  ])('accepts %s with a warning if the host only dials', async (_name, next) => {
     const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
     a.transport.reload({ tls: await next() })
     expect(a.log.lines.join()).toMatch(/peers that verify/)
   })
 
-  test('accepts a certificate whose CA only the peers trust', async () => {
+  test('accepts a certificate from a CA that the peers trust but the host itself does not', async () => {
     const other = await authority('another authority')
     const a = await host('a', { tls: await tlsOf('a') })
     a.transport.reload({ tls: { ca: ca.cert, ...(await other.issue({ dns: 'a' })) } })

@@ -1,4 +1,5 @@
-// Mutual TLS: who gets in, who does not, and what changing certificates does to connections.
+// Tests mutual TLS between hosts: which certificates are accepted or refused, and how reloading
+// certificates affects connections.
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -39,7 +40,9 @@ async function attempt(
   return [a, b]
 }
 
-/** Lets a host dial; resolves with `reachable`, or with its log if the attempt fails. */
+/**
+ * Makes `from` dial `to`. Resolves with `'reachable'`, or with the log of `from` if the dial fails.
+ */
 function firstDial(from: TestHost, to: TestHost): Promise<string> {
   from.transport.setPeer(to.id, to.url)
   return Promise.race([
@@ -56,20 +59,20 @@ test('hosts connect if their certificates carry their names and come from the cl
   await a.inbox.until('b:hello')
 })
 
-test('a dialer reports an untrusted certificate as a refusal', async () => {
+test('a dialer that does not trust the peer’s certificate reports the TLS failure to onRefused', async () => {
   const [, b] = await attempt({ ...of['b'], ca: otherCa.cert })
   await b.log.until(mentions(/cannot be reached/))
   expect(b.inbox.refusals.lines[0]).toMatch(/^TLS between b and a failed: .*certificate/)
 })
 
-test('a dialer whose certificate has expired reports a refusal, although the peer only hangs up', async () => {
+test('a dialer with an expired certificate reports the TLS failure to onRefused, even if the peer just closes the connection', async () => {
   const expired = await ca.issue({ uri: 'quorate://c/b', fromDays: -9, toDays: -1 })
   const [, b] = await attempt({ ca: ca.cert, ...expired })
   await b.log.until(mentions(/cannot be reached/))
   expect(b.inbox.refusals.lines[0]).toMatch(/^TLS between b and a failed/)
 })
 
-test('probePeer with TLS accepts only the named host with a certificate of the CA', async () => {
+test('with TLS, probePeer succeeds only if the expected host responds and both hosts trust each other’s CA', async () => {
   const b = await host('b', { tls: of['b'] })
   for (const peers of [{}, { b: '' }] as Record<string, string>[]) {
     const { url } = await host('a', { tls: of['a'], peers })
@@ -83,13 +86,14 @@ test('probePeer with TLS accepts only the named host with a certificate of the C
   }
 })
 
-test('probePeer with a secret refuses a peer with another secret', async () => {
+test('probePeer fails if the peer does not have the same secret', async () => {
   const shared = 'the secret of both hosts'
   const b = await host('b', { secret: shared })
   const probe = async (options: Parameters<typeof host>[1]): Promise<void> =>
     b.transport.probePeer!('a', (await host('a', options)).url)
   await probe({ secret: shared, peers: { b: '' } })
-  // A host that does not list b yet confirms its name before it looks at secrets.
+  // The probe also succeeds if `a` does not list `b` as a peer yet. Host `a` then refuses `b`
+  // before it compares secrets, and the refusal confirms that the expected host has responded.
   await probe({ secret: shared })
   for (const secret of [undefined, 'the secret of other hosts'])
     await expect(probe({ secret, peers: { b: '' } })).rejects.toMatchObject({ code: 'UNAVAILABLE' })
@@ -104,7 +108,7 @@ test('a certificate whose DNS name equals the host ID is accepted', async () => 
 describe('an acceptor refuses', () => {
   const cases: [string, () => Promise<Partial<Credentials>>, RegExp][] = [
     [
-      'no certificate',
+      'a peer without a certificate',
       async () => ({ cert: undefined, key: undefined }) as never,
       /TLS|ECONNRESET|alert/,
     ],
@@ -141,7 +145,7 @@ describe('an acceptor refuses', () => {
       /certificate is not b's/,
     ],
     [
-      'a URI of another host beside the DNS name',
+      'a certificate whose DNS name is correct but whose URI names another host',
       () => ca.issue({ uri: 'quorate://c/z', dns: 'b' }),
       /certificate is not b's/,
     ],
@@ -168,7 +172,7 @@ describe('an acceptor refuses', () => {
 
 describe('a dialer refuses', () => {
   const cases: [string, () => Promise<Credentials>][] = [
-    ['another host at the address', () => ca.issue({ uri: 'quorate://c/z' })],
+    ['a certificate of another host', () => ca.issue({ uri: 'quorate://c/z' })],
     ['a server certificate from another CA', () => otherCa.issue({ uri: 'quorate://c/a' })],
     ['a client-only certificate', () => ca.issue({ uri: 'quorate://c/a', usage: 'client' })],
     [
@@ -205,8 +209,8 @@ test('a quoted subject alternative name is not split into several names', () => 
   expect(speaksFor({} as PeerCertificate, 'c', 'b', undefined)).toBe(false)
 })
 
-describe('on the wire', () => {
-  test('plain text to a TLS port ends the connection', async () => {
+describe('protocol mismatches:', () => {
+  test('a plaintext connection to a TLS port is closed', async () => {
     const a = await host('a', { tls: of['a']! })
     const socket = connectPlain(a.transport.port!, '127.0.0.1')
     socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
@@ -216,7 +220,7 @@ describe('on the wire', () => {
     expect(a.inbox.lines).toEqual([])
   })
 
-  test('TLS to a plain port ends the connection', async () => {
+  test('a TLS connection to a plaintext port fails', async () => {
     const a = await host('a', { peers: { b: '' } })
     const url = `wss://127.0.0.1:${a.transport.port}`
     const b = await host('b', { tls: of['b']!, peers: { a: url } })
@@ -269,7 +273,8 @@ test('certificates are rotated under load without losing a frame', async () => {
   const frames = a.inbox.lines.filter((line) => line.startsWith('b:'))
   expect(frames).toEqual(Array.from({ length: sent }, (_, count) => `b:${count}`))
   expect(a.inbox.lines.filter((line) => line.includes('reachable'))).toEqual(['b reachable'])
-  // A new connection succeeds with the new certificates, and fails with a certificate from the old CA.
+  // A new connection succeeds with the new certificates, and fails with a certificate from the old
+  // CA.
   a.transport.setPeer('b', undefined)
   await b.inbox.until('a unreachable')
   a.transport.setPeer('b', '')
@@ -303,7 +308,7 @@ describe('unusable certificates, such as partially written files,', () => {
       const b = await host('b', { tls: of['b']!, peers: { a: '' } })
       const a = await host('a', { tls: of['a']!, ...how })
       expect(() => a.transport.reload({ tls: half() })).toThrow(refused)
-      // Both files are whole, but only one has been replaced yet.
+      // Simulate a half-finished rotation: both files are complete, but only the key was replaced.
       const mixed = { ...of['a']!, key: of['b']!.key! }
       expect(() => a.transport.reload({ tls: mixed })).toThrow(refused)
       expect(() => a.transport.reload({ tls: { ...of['a']!, crl: 'no list' } })).toThrow(refused)
@@ -318,10 +323,10 @@ describe('unusable certificates, such as partially written files,', () => {
     ['one empty file among the CA files', () => ({ ca: [ca.cert, ''] })],
     ['an empty certificate', () => ({ cert: '' })],
     ['an empty key', () => ({ key: '' })],
-    ['a key of another type', () => ({ key: otherType })],
-    ['a key of another type, encrypted', () => ({ key: encrypted, passphrase: 'a passphrase' })],
+    ['a key of the wrong type', () => ({ key: otherType })],
+    ['an encrypted key of the wrong type', () => ({ key: encrypted, passphrase: 'a passphrase' })],
     [
-      'a key of another type, with its own passphrase',
+      'an encrypted key of the wrong type, given as { pem, passphrase }',
       () => ({ key: [{ pem: encrypted, passphrase: 'a passphrase' }] }),
     ],
   ])('are refused by a reload even if Node accepts them: %s', async (_name, part) => {
@@ -333,10 +338,10 @@ describe('unusable certificates, such as partially written files,', () => {
   })
 
   test.each([
-    ['the start', false],
-    ['a reload', true],
+    ['startup', false],
+    ['an earlier reload', true],
   ])(
-    'are refused even if the caller reuses the object that it passed at %s',
+    'are refused even if the caller modifies and reuses the object that it passed at %s',
     async (_name, isReloaded) => {
       const tls = { ...of['a']! }
       const b = await host('b', { tls: of['b']!, peers: { a: '' } })
@@ -348,12 +353,12 @@ describe('unusable certificates, such as partially written files,', () => {
     },
   )
 
-  test('are refused at the start', async () => {
+  test('are refused when a host starts', async () => {
     await expect(host('a', { tls: half() })).rejects.toThrow(refused)
     await expect(host('a', { tls: half(), listen: undefined })).rejects.toThrow(refused)
   })
 
-  test('are refused by a listener for clients, at the start and by a reload', async () => {
+  test('are refused by a listener for clients, both at startup and on reload', async () => {
     const { cert, key } = of['a']!
     const good = { cert: cert!, key: key! }
     const bad = { ...good, cert: half().cert! }
@@ -386,17 +391,20 @@ describe('unusable certificates, such as partially written files,', () => {
 })
 
 test.each([
-  ['a buffer', (key: Buffer) => [{ pem: key }]],
-  ['another view', (key: Buffer) => new DataView(key.buffer, key.byteOffset, key.length)],
-])('a caller may clear its key after the start: %s', async (_name, wrap) => {
-  const key = Buffer.from(of['a']!.key as string)
-  const b = await host('b', { tls: of['b']!, peers: { a: '' } })
-  const a = await host('a', { tls: { ...of['a']!, key: wrap(key) as never } })
-  key.fill(0)
-  expect(await firstDial(a, b)).toBe('reachable')
-})
+  ['a Buffer', (key: Buffer) => [{ pem: key }]],
+  ['a DataView', (key: Buffer) => new DataView(key.buffer, key.byteOffset, key.length)],
+])(
+  'a host can still dial after the caller zeroes the key that it passed as %s',
+  async (_name, wrap) => {
+    const key = Buffer.from(of['a']!.key as string)
+    const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+    const a = await host('a', { tls: { ...of['a']!, key: wrap(key) as never } })
+    key.fill(0)
+    expect(await firstDial(a, b)).toBe('reachable')
+  },
+)
 
-test('the fields of a key may be inherited', async () => {
+test('a key object may inherit pem and passphrase from its prototype', async () => {
   const how = { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'word' } as const
   const fields = { pem: createPrivateKey(of['a']!.key as string).export(how), passphrase: 'word' }
   const b = await host('b', { tls: of['b']!, peers: { a: '' } })
@@ -404,19 +412,22 @@ test('the fields of a key may be inherited', async () => {
   expect(await firstDial(a, b)).toBe('reachable')
 })
 
-test.each(['the start', 'a reload'])('inherited certificates are used after %s', async (when) => {
-  const tls = Object.create(of['a']!) as PeerTlsOptions
-  const a = await host('a', { tls: when === 'the start' ? tls : of['a']!, peers: { b: '' } })
-  if (when === 'a reload') a.transport.reload({ tls })
-  expect(await firstDial(await host('b', { tls: of['b']! }), a)).toBe('reachable')
-})
+test.each(['the start', 'a reload'])(
+  'inherited certificates (on the prototype of the tls object) are used when passed at %s',
+  async (when) => {
+    const tls = Object.create(of['a']!) as PeerTlsOptions
+    const a = await host('a', { tls: when === 'the start' ? tls : of['a']!, peers: { b: '' } })
+    if (when === 'a reload') a.transport.reload({ tls })
+    expect(await firstDial(await host('b', { tls: of['b']! }), a)).toBe('reachable')
+  },
+)
 
 test('TLS cannot be turned on by a reload', async () => {
   const a = await host('a')
   expect(() => a.transport.reload({ tls: of['a']! })).toThrow(/adds none/)
 })
 
-test('a host on a joined server with tls set to null refuses a peer without a certificate', async () => {
+test('a host with tls set to null refuses a peer without a certificate on an HTTP server that the caller supplied', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   try {

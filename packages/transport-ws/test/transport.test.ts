@@ -1,4 +1,5 @@
-// The peer transport over real loopback sockets: connecting, refusals, lanes and reconnecting.
+// Tests the peer transport over real loopback sockets: connecting, refusing peers, sending frames
+// and reconnecting.
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 import { isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -11,7 +12,7 @@ import type { TestHost } from './rig.ts'
 
 afterEach(closeHosts)
 
-test('three hosts connect to each other once, and frames arrive under the sender’s name', async () => {
+test('three hosts form one connection per pair, and each frame is delivered with its sender’s name', async () => {
   const hosts = await cluster(['a', 'b', 'c'])
   await Promise.all(
     hosts.map(({ id, inbox }) =>
@@ -34,7 +35,7 @@ test('three hosts connect to each other once, and frames arrive under the sender
   }
 })
 
-test('a connection that the system cannot accept is logged, and the port stays open', async () => {
+test('if the operating system cannot accept a connection, the error is logged and the port stays open', async () => {
   const listen = vi.spyOn(Server.prototype, 'listen')
   const a = await host('a', { peers: { b: '' } })
   const server = listen.mock.contexts[0] as Server
@@ -45,7 +46,7 @@ test('a connection that the system cannot accept is logged, and the port stays o
   await a.inbox.until('b reachable')
 })
 
-test('frames of every size arrive whole and in order', async () => {
+test('frames from 0 bytes to 1 MB arrive intact and in order', async () => {
   const [a, b] = await cluster(['a', 'b'])
   await a!.inbox.until('b reachable')
   const sizes = [
@@ -88,9 +89,9 @@ test('start fails with PORT_IN_USE and names the port if the port is taken', asy
 })
 
 test.each([
-  ['another cluster', { cluster: 'other' }, 'CLUSTER_MISMATCH'],
-  ['another wire version', { wireVersion: 2 }, 'WIRE_VERSION_MISMATCH'],
-])('a peer of %s is refused, and both sides log why', async (_name, over, code) => {
+  ['a different cluster ID', { cluster: 'other' }, 'CLUSTER_MISMATCH'],
+  ['a different wire version', { wireVersion: 2 }, 'WIRE_VERSION_MISMATCH'],
+])('a peer with %s is refused, and both sides log the reason', async (_name, over, code) => {
   const a = await host('a')
   const b = await host('b', { peers: { a: a.url } }, over)
   a.transport.setPeer('b', '')
@@ -112,7 +113,7 @@ test('an unknown host is refused until setPeer adds it', async () => {
   expect(a.transport.send('b', bytes('x'))).toBe('dropped')
 })
 
-test('the bulk lane never holds up the fast lane', async () => {
+test('a frame on the fast lane overtakes frames that are queued on the bulk lane', async () => {
   const [a, b] = await cluster(['a', 'b'])
   await a!.inbox.until('b reachable')
   for (let chunk = 0; chunk < 50; chunk++) a!.transport.send('b', new Uint8Array(262_144), 'bulk')
@@ -125,7 +126,7 @@ test('the bulk lane never holds up the fast lane', async () => {
   await b!.inbox.until((lines) => lines.filter((line) => line.includes('262144')).length === 50)
 })
 
-test('a shared secret admits only the hosts that know it', async () => {
+test('a host with a shared secret accepts only peers that know the secret', async () => {
   const secret = 'a secret of thirty-two characters'
   const [a, b] = await cluster(['a', 'b'], { secret })
   await a!.inbox.until('b reachable')
@@ -147,14 +148,15 @@ test('a shared secret admits only the hosts that know it', async () => {
   expect(logs).not.toContain(secret.slice(0, 12))
 })
 
-test('secrets are replaced at runtime, and only the new one lets a host in', async () => {
+test('rotating the secret keeps hosts connected, and the old secret is refused afterwards', async () => {
   const [old, next] = ['the secret of the first year', 'the secret of the second year']
   const [a, b] = (await cluster(['a', 'b'], { secret: old })) as [TestHost, TestHost]
   const connections = (): number => b.inbox.lines.filter((line) => line === 'a reachable').length
   await b.inbox.until('a reachable')
   for (const [step, secret] of [[old, next], [next, old], [next]].entries()) {
     for (const each of [a, b]) {
-      // While one host is a rotation step ahead, the open connection survives and a new connection succeeds.
+      // Reload one host at a time. Even while the hosts are at different steps of the rotation, the
+      // open connection must survive and a new connection must succeed.
       each.transport.reload({ secret })
       const before = connections()
       await a.inbox.until(
@@ -201,7 +203,7 @@ test('a dial times out and is retried if the peer accepts the connection but nev
   silent.close()
 })
 
-test('warnings are limited to ten in ten seconds, and the next warning counts the omitted ones', async () => {
+test('at most ten warnings are logged in ten seconds, and the next warning reports how many were omitted', async () => {
   const clock = new ManualClock(setImmediate)
   const log = new Log()
   const warn = sparseWarnings(clock, loggerTo(log))
@@ -217,7 +219,7 @@ test('warnings are limited to ten in ten seconds, and the next warning counts th
   ])
 })
 
-test('a handshake fails with TIMEOUT if the peer upgrades but sends no hello', async () => {
+test('a handshake fails with TIMEOUT if the peer upgrades but sends no hello message', async () => {
   const silent = new WebSocketServer({ port: 0, host: '127.0.0.1' })
   await new Promise<void>((resolve) => silent.once('listening', () => resolve()))
   const clock = new ManualClock(setImmediate)

@@ -1,4 +1,5 @@
-// What connections write to a fake socket: message sizes, backpressure, pings, and the data flushed on close.
+// Uses a fake socket to test what peer and client connections write: message sizes, backpressure,
+// pings, and the data flushed on close.
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { defaultLimits, fairPool, type FairPool } from '@quorate/core'
@@ -13,10 +14,10 @@ import { answerPings } from '../src/pongs.ts'
 import { kind } from '../src/wire.ts'
 import { Caller } from './rig.ts'
 
-/** A socket that keeps what it is given until {@link SlowSocket.drain}. */
+/** A fake WebSocket whose writes stay buffered until the test calls {@link SlowSocket.drain}. */
 class SlowSocket extends EventEmitter {
   readonly readyState = WebSocket.OPEN
-  /** The lengths of what was sent, and other events. */
+  /** The length of each write and the name of each other call, such as `'ping'`, in order. */
   readonly seen: (number | string)[] = []
   readonly tcp = Object.assign(new EventEmitter(), {
     bytesRead: 0,
@@ -88,18 +89,19 @@ function ofClient(ws: SlowSocket, pool?: FairPool) {
 describe.each([
   ['peer', ofPeer],
   ['client', ofClient],
-])('the connection of a %s', (_name, connect) => {
-  test('batches up to 128 KiB of frames from one turn into one message', async () => {
+])('a %s connection', (_name, connect) => {
+  test('batches up to 128 KiB of frames from one event loop turn into one message', async () => {
     const ws = new SlowSocket()
     const { send, header } = connect(ws)
-    // Each large frame has a three-byte length prefix, so the two fill 128 KiB exactly.
+    // Each large frame has a three-byte length prefix, so the two large frames fill 128 KiB
+    // exactly.
     for (const length of [65_533, 65_533, 0, 1]) send(length)
     expect(ws.seen).toEqual([])
     await turn()
     expect(ws.sizes).toEqual([131_072 + header.length, 3 + header.length])
   })
 
-  test('writes 1 MiB to a slow socket, and more each time the socket drains', async () => {
+  test('stops writing when the socket buffers 1 MiB, and resumes each time the socket drains', async () => {
     const ws = new SlowSocket()
     const { send } = connect(ws)
     const counts = []
@@ -127,7 +129,7 @@ describe.each([
     expect([ws.seen, caller.lines]).toEqual([[6 + header.length, 'close'], ['closed: done']])
   })
 
-  test('delivers no further frame of a message after its handler has closed it', () => {
+  test('drops the remaining frames of a message when the frame handler closes the connection', () => {
     const ws = new SlowSocket()
     const { close, header, caller } = connect(ws)
     const heard: number[] = []
@@ -139,7 +141,7 @@ describe.each([
     expect(heard).toEqual([65])
   })
 
-  test('splits a batch of empty frames at the receiver’s limit of frames per message', async () => {
+  test('splits a batch of empty frames so that no message has more frames than the receiver accepts', async () => {
     const ws = new SlowSocket()
     const { send, header } = connect(ws)
     for (let frames = 0; frames < 65_537; frames++) send(0)
@@ -156,7 +158,7 @@ describe.each([
     expect([caller.lines, send(1)]).toEqual([['closed: reset'], 'dropped'])
   })
 
-  test('is pinged only while it is silent, and ends after three such checks in a row', () => {
+  test('pings only a silent remote end, and closes after three consecutive liveness checks without traffic', () => {
     const ws = new SlowSocket()
     const { check } = connect(ws)
     const seen = [1, 0, 0, 1, 0, 0, 0].map((received) => {
@@ -167,7 +169,7 @@ describe.each([
     expect(seen).toEqual(['', 'ping', 'ping', '', 'ping', 'ping', 'terminate'])
   })
 
-  test('with stalled writes closes only after three consecutive checks without a pong', () => {
+  test('closes if its writes stall and three consecutive liveness checks see no pong', () => {
     const ws = new SlowSocket()
     const { check } = connect(ws)
     Object.assign(ws.tcp, { bytesWritten: 100, writableLength: 100 })
@@ -189,7 +191,7 @@ test('closing a client connection flushes the whole queue, even beyond the socke
   expect(ws.sizes).toHaveLength(20)
 })
 
-test('a bulk frame waits while fast ones fill the socket', async () => {
+test('a bulk frame is not written while fast-lane frames fill the socket buffer', async () => {
   const ws = new SlowSocket()
   const { send, channel } = ofPeer(ws)
   channel.send(new Uint8Array(5), 'bulk')
@@ -204,21 +206,25 @@ test('a bulk frame waits while fast ones fill the socket', async () => {
 test.each([
   [0, ['ping', 'terminate']],
   [1, ['ping']],
-])('doubt() followed by %i received bytes and a check results in %j', (received, expected) => {
-  const ws = new SlowSocket()
-  const { channel } = ofPeer(ws)
-  ws.tcp.bytesRead = 100
-  channel.doubt()
-  ws.tcp.bytesRead += received
-  channel.check()
-  expect(ws.seen).toEqual(expected)
-})
+])(
+  'a connection suspected to be dead is closed at the next liveness check unless data arrives (bytes received: %i, socket calls: %j)',
+  (received, expected) => {
+    const ws = new SlowSocket()
+    const { channel } = ofPeer(ws)
+    ws.tcp.bytesRead = 100
+    channel.doubt()
+    ws.tcp.bytesRead += received
+    channel.check()
+    expect(ws.seen).toEqual(expected)
+  },
+)
 
-test('a ping follows every 256 KiB, and a message has at most the 64 fragments that older hosts accept', () => {
+test('PacedSender sends a ping after every 256 KiB and splits a message into at most 64 fragments', () => {
   const ws = new SlowSocket()
   const sender = new PacedSender(ws.parts[0])
   for (const length of [262_143, 1, 262_145]) sender.send(new Uint8Array(length), () => {})
   expect(ws.seen.splice(0)).toEqual([262_143, 1, 'ping', 262_144, 'ping', 1])
+  // Older hosts refuse a message with more than 64 fragments.
   sender.send(new Uint8Array(20_000_000), () => {})
   expect(ws.sizes.length).toBeLessThanOrEqual(64)
   expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)
@@ -243,7 +249,7 @@ test('while 60 pongs are pending, only the most recent ping is answered', () => 
   expect(answered).toEqual(['99', 'later'])
 })
 
-describe('the budget of all clients', () => {
+describe('the memory budget that all clients share', () => {
   test('does not count a disconnected client while its socket closes', async () => {
     const budget = fairPool(4_000_000, { now: () => 0 })
     const sockets = [new SlowSocket(), new SlowSocket()]
@@ -251,12 +257,12 @@ describe('the budget of all clients', () => {
     for (let frame = 0; frame < 5; frame++) first!.send(600_000)
     for (let frame = 0; frame < 4; frame++) second!.send(600_000)
     await turn()
-    // A destroyed socket ends its writes before it reports that it is closed.
+    // A destroyed socket calls its pending write callbacks before it emits 'close'.
     sockets[0]!.drain()
     expect([first!.caller.lines.length, second!.caller.lines]).toEqual([1, []])
   })
 
-  test.each(['has read them', 'has left'])(
+  test.each(['has read its responses', 'has left'])(
     'releases the bytes of a client that %s',
     async (how) => {
       const budget = fairPool(1_000, { now: () => 0 })
