@@ -1,18 +1,23 @@
-// Bounds the heap that the remote calls of a host take while they run. Parsed JSON can be thirty times the size of its text,
-// so a limit on request bytes is not enough. A call that does not fit waits unparsed, outside the heap.
+// Limits the heap memory that remote calls use on a host while they run. A limit on request size is
+// not enough, because parsed JSON can be thirty times as large as its text. A call that does not
+// fit the budget waits as unparsed bytes, which are stored outside the heap.
 import { QuorateError, fairPool, offAbort, onAbort } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
 import { memoryLimits, spareBytes } from '@quorate/core/internal'
 
 /**
- * Heap bytes per byte of JSON. The text is copied for the session, the batch and the leader's queue, at up to two bytes per
+ * The estimated heap bytes for each byte of a call's JSON. The JSON text is copied three times: for
+ * the session, for the batch and for the leader's queue. Each copy takes up to two bytes per
  * character.
  */
 const TEXT_FACTOR = 6
 const CONTAINER_BYTES = 56
 const MEMBER_BYTES = 16
 const [BRACE, BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
-/** A waiting call is refused once only this much time is left, or half of its timeout if that is less. */
+/**
+ * The part of a call's timeout that is reserved for running the call. A call that is still waiting
+ * for memory when only this much time is left is refused. At most half of the timeout is reserved.
+ */
 const RUN_MS = 2_000
 
 const budgets = new WeakMap<object, CallBudget>()
@@ -21,31 +26,40 @@ const budgets = new WeakMap<object, CallBudget>()
 interface PendingCall {
   readonly user: string | undefined
   readonly json: Uint8Array
-  /** The heap that the call needs, if that does not follow from its arguments. */
+  /** The heap bytes to reserve for the call. By default, they are estimated from `json`. */
   readonly heapBytes?: number
   readonly timeoutMs: number
-  /** Returns a signal that aborts when the caller disconnects. Called only if the call must wait. */
+  /**
+   * Returns a signal that aborts when the caller disconnects. Called only if the call must wait.
+   */
   disconnection(): AbortSignal
 }
 
-/** Starts a waiting call if it fits, and returns whether it did. */
+/** Starts a waiting call if the budget has enough free memory. Returns whether the call started. */
 type TryStart = () => boolean
 
-/** The budget that all stores and protocols of a host share: an eighth of its spare memory. */
+/**
+ * Returns the budget that all stores and protocols of a host share. Its size is an eighth of the
+ * host's spare memory.
+ */
 export function callBudgetOf(host: { readonly clock: Clock }): CallBudget {
   const budget = budgets.get(host) ?? new CallBudget(host.clock, spareBytes(memoryLimits()) / 8)
   budgets.set(host, budget)
   return budget
 }
 
-/** Callers must limit the bytes of the calls that wait. */
+/**
+ * Reserves heap memory for each running call, and queues the calls that do not fit. This class does
+ * not limit the total size of the queued calls, so the code that uses it must do so.
+ */
 export class CallBudget {
   readonly #clock: Clock
   readonly #pool: FairPool
   /**
-   * The waiting calls in order of arrival, with one queue per user and size class (a power of two). Only the head of each
-   * queue is tried, which keeps releasing memory cheap. No call waits behind another user's call or behind a much larger
-   * call.
+   * The waiting calls, in order of arrival. There is one queue for each user and call size, with
+   * sizes rounded to a power of two. A call therefore never waits behind another user's call or
+   * behind a much larger call. When memory is released, each queue is processed only up to the
+   * first call that does not fit, which keeps a release cheap.
    */
   readonly #queues = new Map<string, Set<TryStart>>()
 
@@ -55,18 +69,21 @@ export class CallBudget {
   }
 
   /**
-   * Calls `start` with the remaining time, as soon as the call fits.
+   * Waits until the call fits the budget, and then calls `start` with the rest of the timeout.
    *
-   * @throws QuorateError `LIMIT_EXCEEDED` (`retryable`) if the call has not started
+   * @throws QuorateError `LIMIT_EXCEEDED` (`retryable`) if the wait takes too long or the caller
+   *   disconnects. The call has not started in that case.
    */
   async run<T>(call: PendingCall, start: (timeoutMs: number) => Promise<T>): Promise<T> {
     const share = this.#pool.open(call.user)
-    // Cap the reservation, so that even the largest call fits the budget and leaves a part of it for small calls.
+    // Reserve at most three quarters of the budget. Even the largest call can then run, and it
+    // leaves memory for small calls.
     const bytes = Math.min(
       call.heapBytes ?? heapBytesOf(call.json),
       Math.floor(0.75 * this.#pool.capacity),
     )
-    // Commands share a batch only if their timeouts are equal, so a call that does not wait keeps its own.
+    // A call that does not wait keeps its exact timeout, because commands are batched together only
+    // if their timeouts are equal.
     const leftMs = share.request(bytes) ? call.timeoutMs : await this.#wait(call, share, bytes)
     try {
       return await start(leftMs)
@@ -76,7 +93,9 @@ export class CallBudget {
     }
   }
 
-  /** Resolves with the call's remaining time once `share` holds `bytes`. */
+  /**
+   * Queues the call until `bytes` are reserved in `share`. Resolves with the rest of the timeout.
+   */
   #wait(call: PendingCall, share: PoolShare, bytes: number): Promise<number> {
     const signal = call.disconnection()
     if (signal.aborted) return Promise.reject(noMemory())
@@ -98,7 +117,8 @@ export class CallBudget {
       const tryStart = (): boolean => {
         if (!share.request(bytes)) return false
         dequeue()
-        // After a pause of the process, the deadline can have passed before the timer has fired.
+        // Leave the call at least 1 ms. If the process was paused, the deadline may have passed
+        // although the timer has not fired yet.
         resolve(Math.max(1, Math.ceil(untilMs - this.#clock.now())))
         return true
       }
@@ -119,7 +139,11 @@ function noMemory(): QuorateError {
   return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
 }
 
-/** Estimates the heap that a call needs. Punctuation within strings is counted too, which at worst makes a call wait sooner. */
+/**
+ * Estimates the heap bytes that a call needs, from the length of its JSON and the number of
+ * objects, arrays and commas. Braces, brackets and commas inside strings are counted too. That
+ * overestimate can only make a call wait when it would have fit.
+ */
 function heapBytesOf(json: Uint8Array): number {
   let bytes = TEXT_FACTOR * json.length
   for (const byte of json) {

@@ -1,4 +1,5 @@
-// An operator's requests about the whole cluster: their format, their permission, and the admin call that each stands for.
+// An operator's requests to administer the cluster. This module parses a request, describes it for
+// the permission check, and calls the matching method of `cluster.admin`.
 import { QuorateError, checkId, decodeUtf8, isId } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { operatorStatus } from '../../sets/operator-status.ts'
@@ -11,7 +12,10 @@ const VERIFY_MS_MAX = 3_600_000
 
 /** An operator's request about the cluster, as passed to `allowCluster`. */
 export interface ClusterAction {
-  /** `status`, or the method of `cluster.admin` that the request calls. Later releases may add operations. */
+  /**
+   * `status`, or the method of `cluster.admin` that the request calls. Later releases may add
+   * operations.
+   */
   readonly operation:
     | 'status'
     | 'placement'
@@ -26,24 +30,38 @@ export interface ClusterAction {
     | 'setConsensus'
     | 'reshard'
     | 'forget'
-  /** Whether the request changes nothing: `status` and `placement`. Even without a restore, `verify` writes to every shard's log. */
+  /**
+   * Whether the request changes nothing. This is true only for `status` and `placement`. `verify`
+   * is not read-only, because it writes to every shard's log even if `restore` is false.
+   */
   readonly isReadOnly: boolean
   /** The host that is added, cordoned, drained or removed. */
   readonly host?: NodeId | undefined
 }
 
-/** The arguments of an operation. Each operation uses only its own, and its admin call validates them. */
+/**
+ * An operation and its arguments. Each operation reads only the fields that it needs, and the
+ * method of `cluster.admin` validates their values.
+ */
 export interface ClusterRequest extends Pick<ClusterAction, 'operation' | 'host'> {
-  /** The idempotency key, so that the client can retry a change at another host. */
+  /**
+   * The idempotency key of a change. It lets the client safely retry the change on another host.
+   */
   readonly key?: string | undefined
   readonly address?: string | undefined
-  /** The number of replicas or shards. */
+  /** The number of replicas for `setReplicas`, or the number of shards for `reshard`. */
   readonly count?: number | undefined
-  /** The algorithm, store or kind. */
+  /**
+   * The consensus algorithm for `setConsensus`, the store for `reshard`, or the kind or service for
+   * `forget`, such as `store-seats`.
+   */
   readonly name?: string | undefined
   readonly force?: boolean | undefined
   readonly restore?: boolean | undefined
-  /** The timeout for verifying one store, which may exceed that of any request. */
+  /**
+   * The timeout for verifying one store. It has a field of its own because it may exceed the
+   * maximum timeout of a request.
+   */
   readonly verifyMs?: number | undefined
 }
 
@@ -89,7 +107,10 @@ const FIELD_TYPES = {
   verifyMs: 'number',
 } as const
 
-/** @throws QuorateError `LIMIT_EXCEEDED`, `MALFORMED`, or `NOT_SUPPORTED` for an operation of a later release */
+/**
+ * @throws QuorateError `LIMIT_EXCEEDED` if the request is too large, `MALFORMED` if it is invalid,
+ *   or `NOT_SUPPORTED` if this release does not know the operation
+ */
 export function parseClusterRequest(payload: Uint8Array): ClusterRequest {
   checkSize(payload.length, REQUEST_BYTES_MAX)
   let fields: Partial<Record<string, unknown>> | null

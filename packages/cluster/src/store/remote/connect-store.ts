@@ -1,4 +1,4 @@
-// A custom store in a process that is not one of its hosts.
+// The remote client of a custom store, for processes that are not hosts of that store.
 import {
   QuorateError,
   createRandom,
@@ -60,14 +60,21 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
   /** Client transport, such as `webSocketDialer()`. */
   readonly dialer: ClientDialer
   /**
-   * The token for `bearerTokens` or an end-user port, or a function that returns a fresh token for an end-user port.
+   * The client's token. A string works with an end-user port, and with a listener that uses
+   * `bearerTokens`. A function that returns a fresh token works only with an end-user port.
    *
-   * The function runs for each connection and before each expiry. If it throws, the client retries.
-   * A listener's `authenticate` gets a string only through a `webSocketDialer` without `authorization` or `protocols`,
-   * and not in a browser. There, use `connectStore` of `quorate`.
+   * The function runs for each new connection, and again before each token expires. If it throws,
+   * the client retries.
+   *
+   * A string reaches a listener's `authenticate` function only outside a browser, and only if
+   * `dialer` is a `webSocketDialer` without the options `authorization` and `protocols`. In a
+   * browser, use `connectStore` of the package `quorate` instead.
    */
   readonly token?: string | (() => MaybePromise<string | null | undefined>) | undefined
-  /** The definition's `partitioner`, if it has one and the client connects by name. */
+  /**
+   * The `partitioner` of the store's definition. Pass it if the definition has a custom partitioner
+   * and you connect by the store's name.
+   */
   readonly partitioner?: Pick<Partitioner, 'shards' | 'shardOf'> | undefined
   /**
    * Logger for failed connections and slow calls.
@@ -97,7 +104,9 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
  */
 export interface RemoteStore<Commands, Queries>
   extends StoreClient<Commands, Queries>, AsyncDisposable {
-  /** Ends the subscriptions, waits up to a second for calls in flight, and disconnects. Idempotent. */
+  /**
+   * Ends the subscriptions, waits up to a second for calls in flight, and disconnects. Idempotent.
+   */
   close(options?: AbortOptions): Promise<void>
 }
 
@@ -156,9 +165,10 @@ export function connectStore<Commands, Queries, Internal>(
     ClosableClient
 >
 /**
- * Connects by the store's name, so that a page imports only the type of the definition.
+ * Connects by the store's name, so that a browser page needs to import only the type of the
+ * definition.
  *
- * The client has the functions that its first host runs.
+ * The client gets its list of commands and queries from the first host that it connects to.
  *
  * @typeParam Definition - `typeof` the result of `defineStore`
  * @param name The `name` of the store's definition.
@@ -192,7 +202,7 @@ export async function connectStore<Commands, Queries>(
   return new RemoteCalls(spec, hosts, await hosts.connect(options)) as never
 }
 
-/** The stores of the first host that responds. */
+/** Lists the stores of the first host that responds. */
 export async function listStores(
   addresses: readonly string[],
   options: RemoteStoreOptions,
@@ -203,7 +213,11 @@ export async function listStores(
   return stores
 }
 
-/** Connects without a definition. Without `routesKeys`, use `locate` and `shard` instead of `key`. */
+/**
+ * Connects to a store by its name, without its definition. The client's `key` method works only if
+ * `routesKeys` is set. Without that option, find a key's shard with `locate`, and call it with
+ * `shard`.
+ */
 export async function connectByName(
   name: string,
   addresses: string | readonly string[],
@@ -250,7 +264,7 @@ export async function connectByName(
   }
 }
 
-/** A {@link RemoteStore} without types. */
+/** The implementation of {@link RemoteStore}, without the types of the commands and queries. */
 class RemoteCalls extends ShardCalls {
   readonly #hosts: RemoteHosts
 
@@ -313,7 +327,9 @@ class RemoteCalls extends ShardCalls {
   }
 }
 
-/** Checks the options of a client, and prepares its connections. */
+/**
+ * Validates a client's options, and creates the object that manages its connections to the hosts.
+ */
 export function remoteHosts(
   given: string | readonly string[],
   options: RemoteStoreOptions,
@@ -348,8 +364,9 @@ export function remoteHosts(
 }
 
 /**
- * Turns an old host's `MALFORMED` into `NOT_SUPPORTED`. An unknown type can only mean a command with an idempotency key, and
- * an unknown kind can only mean `each`.
+ * Turns the `MALFORMED` error with which an older host rejects a newer feature into
+ * `NOT_SUPPORTED`, and rethrows any other error. The message "an unknown type" means that the host
+ * lacks idempotency keys, and "an unknown kind" means that it lacks `each`.
  */
 function explainOldHost(cause: QuorateError): never {
   const unknown = cause.code === 'MALFORMED' && /an unknown (type|kind)/.exec(cause.message)?.[1]

@@ -1,19 +1,28 @@
-// An application's token that is given as a string may be meant for an end-user port, which asks for it in a message, or
-// for the `authenticate` of a composed listener, which reads a header. Only the port can tell which.
+// Finds out how a port expects the client's token. An end-user port asks for the token in a message
+// after the client has connected. A listener with its own `authenticate` function reads the token
+// from the `Authorization` header instead. A client that was given a token string does not know in
+// advance which kind of port it is dialing.
 import { isQuorateError } from '@quorate/core'
 import type { ClientDialer, Connection } from '@quorate/core'
 import { TOKEN_PROBE, tokenDialers } from '@quorate/core/internal'
 import type { TokenDialers } from '@quorate/core/internal'
 import { isTokenRequest } from './token-frames.ts'
 
-/** Lets a dialer offer a token to the listener too, if the dialer can and the token fits a header. */
+/**
+ * Returns a dialer that sends the token in the `Authorization` header if the port needs it there.
+ * Returns `dialer` unchanged if that dialer cannot set the header, or if the token is not a valid
+ * header value.
+ */
 export function signingIn(dialer: ClientDialer, token: unknown): ClientDialer {
   if (typeof token !== 'string' || !/^[!-~]+$/.test(token.trim())) return dialer
   const variants = tokenDialers().get(dialer)?.(`Bearer ${token.trim()}`)
   return variants === undefined ? dialer : withHeaderFallback(variants)
 }
 
-/** Dials without the header first, and with the header if that fails or the port does not ask for a token. */
+/**
+ * Returns a dialer that first connects without the `Authorization` header. The header is used if
+ * that attempt fails, or if the port does not ask for the token in a message.
+ */
 export function withHeaderFallback({
   bare,
   withHeader,
@@ -30,11 +39,14 @@ export function withHeaderFallback({
         const onClose = (reason: string): void => handlers.onClose(reason)
         const onFrame = (frame: Uint8Array): void => {
           needed ??= isTokenRequest(frame) ? bare : withHeader
-          // Remember the dialer for this address, unless an end-user port was reached with the header: a proxy in front of
-          // the port may need that header.
+          // The port's first frame shows which dialer it needs, so remember that dialer for this
+          // address. The exception is an end-user port that was reached with the header. The port
+          // itself needs no header, but a proxy in front of it may.
           if (dialer === bare || needed === withHeader) known.set(address, needed)
           if (dialer === withHeader || needed === bare) return handlers.onFrame(frame)
-          // Close the connection, so that no call runs anonymously. The client dials again, with the header.
+          // The port needs the header, but this connection was opened without it. Close the
+          // connection, so that no call runs anonymously. The client then dials again with the
+          // header.
           onClose('the port needs the token in a header')
           opening.then((connection) => connection.close('signing in with a header')).catch(() => {})
         }
@@ -46,8 +58,13 @@ export function withHeaderFallback({
           if (needsRefusal === true && !isQuorateError(error, 'UNAUTHORIZED')) throw error
           return attempt(withHeader)
         })
-      // The attempt with neither probe nor header comes last, because `authenticate` sees it. It is needed for an end-user
-      // port behind a proxy that matches the exact URL and also refuses the header.
+      // A browser page makes up to three attempts:
+      // 1. Without the header, but with `TOKEN_PROBE` in the URL. That parameter tells a listener
+      //    not to treat the attempt as a sign-in.
+      // 2. With the header.
+      // 3. With neither. This reaches an end-user port behind a proxy that refuses both the changed
+      //    URL and the header. This attempt comes last, because a listener would pass it to
+      //    `authenticate` as a sign-in without credentials.
       return attempt(bare, `${address}${address.includes('?') ? '&' : '?'}${TOKEN_PROBE}`)
         .catch(() => attempt(withHeader))
         .catch(() => attempt(bare))

@@ -1,5 +1,7 @@
-// A session retries a call after two seconds, as a new request. On a slow link each copy would queue behind the last, so
-// a retry instead joins the request that is still pending, and takes its response.
+// Avoids resending a call whose earlier attempt has timed out but is still pending on the
+// connection. The client's session retries a call after two seconds. On a slow link, each resent
+// copy would queue behind the previous copy. A retry therefore waits for the response to the
+// pending request instead.
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { Reply } from '../../protocol/reply.ts'
@@ -7,33 +9,45 @@ import type { Attempts } from '../../rpc/call-spec.ts'
 import type { Link } from '../../rpc/link.ts'
 import type { StoreRequest, StoreWelcome } from './protocol.ts'
 
-/** How long a request stays pending after its timeout. The session retries sooner. */
+/** How long a request stays pending after its timeout. The session retries within this time. */
 const RETRY_WITHIN_MS = 1_000
 
 interface Call extends Attempts {
   untilMs: number
-  /** The link of the latest attempt. */
+  /** The connection that the latest attempt used. */
   link: Link<StoreRequest, StoreWelcome>
-  /** The callback of the latest attempt. `isPending` marks a timeout, after which the host may still respond. */
+  /**
+   * The callback of the latest attempt. `isPending` is true if the attempt has timed out but the
+   * host may still respond.
+   */
   respond(reply: Reply, isPending?: boolean): void
 }
 
 export class OverdueCalls {
   readonly #clock: Clock
-  /** In the order of their timeouts. */
+  /**
+   * The calls that have timed out, by `identityOf` their request, in the order in which they timed
+   * out.
+   */
   readonly #calls = new Map<string, Call>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** The link on which an earlier attempt of a request is pending, if that link is busy with a transfer. */
+  /**
+   * Returns the connection on which an earlier attempt of `request` is pending, but only if that
+   * connection is still transferring a large frame.
+   */
   transferring(request: StoreRequest): Call['link'] | undefined {
     const call = this.#calls.size === 0 ? undefined : this.#calls.get(identityOf(request))
     return call?.unanswered.length && call.link.isTransferring ? call.link : undefined
   }
 
-  /** Sends commands or a query. A success can follow a timeout. */
+  /**
+   * Sends a batch of commands or a query. After `respond` has reported a timeout, it may be called
+   * again with a late successful response.
+   */
   send(
     link: Link<StoreRequest, StoreWelcome>,
     request: StoreRequest,
@@ -65,7 +79,10 @@ export class OverdueCalls {
   }
 }
 
-/** Commands contain their session and sequence number, and queries their call ID, so equal bytes mean a retry. */
+/**
+ * Returns a string that is equal only for the attempts of one call. The payload is unique, because
+ * a command contains its session and sequence number, and a query contains its call ID.
+ */
 function identityOf({ shard, payload }: StoreRequest): string {
   return `${shard} ${decodeUtf8(payload)}`
 }

@@ -1,4 +1,5 @@
-// The client with which the command line operates a cluster of `createCluster`, through `serveStores`.
+// The client with which the command line administers a cluster that was created with
+// `createCluster`. The hosts serve its requests through `serveStores`.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { shownAddress } from '@quorate/core/internal'
@@ -10,7 +11,7 @@ import { remoteHosts } from './connect-store.ts'
 import type { RemoteStoreOptions } from './connect-store.ts'
 import type { StoreWelcome } from './protocol.ts'
 
-/** A remote client for operating a cluster that has no key-value store. */
+/** A remote client for administering a cluster that has no key-value store. */
 export interface RemoteCluster {
   readonly admin: ClusterAdmin & Reconfigurable['admin']
   status(options?: CallOptions): Promise<OperatorStatus>
@@ -18,9 +19,10 @@ export interface RemoteCluster {
 }
 
 /**
- * Connects to the hosts that take cluster requests, and skips other hosts.
+ * Connects to the hosts that accept requests to administer the cluster, and skips other hosts.
  *
- * @throws QuorateError `NOT_SUPPORTED` if no given host takes them; `details.isOldHost` is set if an upgrade helps
+ * @throws QuorateError `NOT_SUPPORTED` if none of the given hosts accepts these requests.
+ *   `details.isOldHost` is true if the reason is that the host runs release 0.6.0 or earlier.
  */
 export async function connectCluster(
   addresses: readonly string[],
@@ -49,7 +51,8 @@ export async function connectCluster(
       change({ operation: 'reshard', count, name: within?.store, force: within?.force }, within),
     forget: (name, within) => change({ operation: 'forget', name }, within),
     async verify({ restore = true, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = {}) {
-      // The timeout applies to each store, and to reading the shard map.
+      // The host applies `timeoutMs` separately to reading the shard map and to verifying each
+      // store, so the request must allow for the sum.
       const { kinds = [] } = await admin.placement({ timeoutMs, signal })
       const within = { timeoutMs: (kinds.length + 1) * timeoutMs, signal }
       return ask({ operation: 'verify', restore, verifyMs: timeoutMs }, within)

@@ -1,4 +1,5 @@
-// A remote client's subscriptions, on one stream. When the stream ends, they all start again on the best host.
+// A remote client's subscriptions, which all share one stream to one host. After a temporary
+// failure of the stream, the client picks a host again and resends every subscription.
 import { ByteReader, ByteWriter } from '@quorate/core'
 import type { ShardId, Timer, Unsubscribe } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'

@@ -1,4 +1,5 @@
-// Serves the custom stores of a host to remote clients, and tells them the addresses of the other hosts.
+// Serves the custom stores of a host to remote clients, and tells them the addresses of the other
+// hosts.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type {
   AbortOptions,
@@ -34,7 +35,10 @@ import type { Watcher } from './subscription-stream.ts'
 const LIMITS: ServerLimits = {
   requestPool: { bytesMax: 67_108_864, connectionBytes: 16_777_216, overheadBytes: 2_048 },
 }
-/** How long a peer may take to report its address, and how long the reports are reused. */
+/**
+ * The timeout for asking another host for its address. The collected addresses are also cached for
+ * this long.
+ */
 const ADDRESS_MS = 500
 
 /**
@@ -43,30 +47,42 @@ const ADDRESS_MS = 500
  * @typeParam Served - the type of the stores
  */
 export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
-  /** `kv.cluster` of a managed store, or the result of `createCluster`. */
+  /**
+   * The cluster that runs the stores: `kv.cluster` of a key-value store that was created with the
+   * option `managed`, or the result of `createCluster`.
+   */
   readonly cluster: Cluster | undefined
-  /** Results of `hostStore` or `store.use` on that cluster. */
+  /** The stores to serve, as returned by `hostStore` or `store.use` on `cluster`. */
   readonly stores: readonly Served[]
-  /** Accepts clients, such as `webSocketListener({ port, path: '/stores' })`. A connection's user becomes `this.user`. */
+  /**
+   * The listener that accepts clients, such as `webSocketListener({ port, path: '/stores' })`. The
+   * user of a connection becomes `this.user` in commands and queries.
+   */
   readonly listener: ClientListener
   /**
-   * Address of the listener that is advertised to clients for failover.
+   * The address at which clients reach `listener`. Every host passes it on to its clients, so that
+   * they can fail over to this host.
    *
    * Only one server per host may set this option.
    */
   readonly advertise?: string | undefined
   /**
-   * Decides on each request, then on each call in it with its `name` and `key`, and on each subscription result before it is sent.
+   * Decides whether a client may perform an action. The function runs once for each request, and
+   * then for each call in the request, with the call's `name` and `key`. It also runs before each
+   * subscription result is sent.
    *
-   * Only `true` allows the action. Any other result refuses it with `UNAUTHORIZED`, and a thrown `QuorateError` with that error.
+   * Only `true` allows the action. Any other result refuses it with `UNAUTHORIZED`. If the function
+   * throws a `QuorateError`, the client gets that error.
    *
-   * @defaultValue Every client that the listener accepts can call every function that is not internal.
+   * @defaultValue Every client that the listener accepts can call every function that is not
+   *   internal.
    */
   readonly allow?:
     | ((action: StoreAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
-   * Decides on an operator's request to list, cancel, retry or dismiss timers and tasks, instead of `allow`.
+   * Decides whether an operator may list, cancel, retry or dismiss timers and tasks. `allow` is not
+   * called for these requests.
    *
    * Only `true` allows the request.
    *
@@ -76,7 +92,8 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: StoreAdminAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
-   * Decides on an operator's request to read or write stored records, as by `quorate stores get`.
+   * Decides whether an operator may read or write stored records, for example with
+   * `quorate stores get`.
    *
    * These requests bypass the store's functions. Only `true` allows the request.
    *
@@ -86,13 +103,18 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: StoreRecordAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
-   * Decides on an operator's request about the cluster, as by `quorate status`, `members`, `drain` or `reshard`.
+   * Decides whether an operator may inspect or change the cluster, for example with
+   * `quorate status`, `members`, `drain` or `reshard`.
    *
-   * Only `true` allows the request. These requests can remove hosts and data, so check `connection.identity`, which the
-   * listener's `authenticate` sets, as with `bearerTokens`. The command line expects the listener's path to be `/stores`.
-   * The cluster must come from `createCluster`; a key-value store takes them through `serveKv`.
+   * Only `true` allows the request. These requests can remove hosts and data, so check
+   * `connection.identity`. The listener's `authenticate` function, such as `bearerTokens`, sets
+   * that identity.
    *
-   * An operator whom `allow` refuses can still connect for these requests, if this function allows `status`.
+   * The command line expects the listener's path to be `/stores`. `cluster` must be the result of
+   * `createCluster`. A key-value store serves these requests through `serveKv` instead.
+   *
+   * If this function allows `status`, an operator can connect and send these requests even if
+   * `allow` refuses the connection.
    *
    * @defaultValue These requests are refused.
    *
@@ -108,11 +130,14 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: ClusterAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
-   * Authorizes each request, then each call in it with its `name` and `key`, and each subscription result before it is sent.
+   * Authorizes a client's action. The function runs once for each request, and then for each call
+   * in the request, with the call's `name` and `key`. It also runs before each subscription result
+   * is sent.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
-   * @defaultValue Every client that the listener accepts can call every function that is not internal.
+   * @defaultValue Every client that the listener accepts can call every function that is not
+   *   internal.
    * @deprecated Use `allow`. Returning `false` here allows the request, and logs an error.
    */
   readonly authorize?:
@@ -127,7 +152,8 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    */
   readonly authorizeCalls?: boolean | undefined
   /**
-   * Authorizes an operator's request to list or cancel timers, instead of `authorize`.
+   * Authorizes an operator's request to list or cancel timers. `authorize` is not called for these
+   * requests.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
@@ -138,9 +164,11 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: StoreAdminAction, connection: Connection) => MaybePromise<void>)
     | undefined
   /**
-   * Authorizes an operator's request to read or write stored records, as by `quorate stores get`.
+   * Authorizes an operator's request to read or write stored records, for example with
+   * `quorate stores get`.
    *
-   * These requests bypass the store's functions. To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
+   * These requests bypass the store's functions. To refuse, throw a `QuorateError` with the code
+   * `UNAUTHORIZED`.
    *
    * @defaultValue These requests are refused.
    * @deprecated Use `allowRecords`. Returning `false` here allows the request, and logs an error.
@@ -166,7 +194,8 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
 }
 
 /**
- * Serves the custom stores of a composed host to clients of `connectStore`.
+ * Serves custom stores to clients of `connectStore`, on a host that you compose from the individual
+ * packages.
  *
  * @returns The server. Close the server before the stores.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
@@ -202,7 +231,9 @@ export async function serveStores(
   return startServer(context, listener, stopAdvertising)
 }
 
-/** Serves the store protocol. `onEnd` runs when the server closes or fails to start. */
+/**
+ * Starts a server for the store protocol. `onEnd` runs when the server closes or fails to start.
+ */
 export async function startServer(
   context: ServerContext,
   listener: ClientListener,
@@ -235,7 +266,10 @@ export async function startServer(
   }
 }
 
-/** Validates the options and creates the server's context. `of` names the calling function in error messages. */
+/**
+ * Validates the options and creates the server's context. `of` names the calling function in error
+ * messages.
+ */
 export function contextOf(of: string, options: ServeStoresOptions<unknown>): ServerContext {
   const { stores, listener, advertise = '', authorizeCalls = true } = options
   requirePart(
@@ -279,7 +313,10 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
   }
 }
 
-/** The part of the context for cluster requests. Call this function after {@link contextOf}, which validates the cluster. */
+/**
+ * Creates the part of the server's context that handles requests to administer the cluster. Call
+ * this function after {@link contextOf}, which validates `options.cluster`.
+ */
 function operatorContextOf(
   options: ServeStoresOptions<unknown>,
 ): Pick<ServerContext, 'operate' | 'admitOperator' | 'hasKeys'> {
@@ -314,8 +351,8 @@ function serviceOf({ name }: Cluster): string {
 }
 
 /**
- * Returns a function that collects the advertised addresses of all hosts. A host that does not respond keeps its last
- * address.
+ * Returns a function that collects the advertised addresses of all hosts. If a host does not
+ * respond, its last known address is used.
  */
 function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
   const { host } = cluster

@@ -1,23 +1,29 @@
-// The hooks with which a server restricts a connection beyond its permissions. End-user ports use them.
+// Hooks with which a server restricts a connection further than its permissions do. End-user ports
+// use them to enforce per-user limits and to hide details of the cluster.
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import type { ReplyError } from '../../protocol/reply.ts'
 import type { StoreRequest, StoreWelcome } from './protocol.ts'
 
-/** `admit`, `openSession` and `subscribe` throw to refuse. */
+/** The hooks of one connection. `admit`, `openSession` and `subscribe` refuse by throwing. */
 export interface SessionPolicy {
-  /** The most bytes that the user may store in a shard. */
+  /** The maximum number of bytes that the user may store in one shard. */
   readonly bytesMax: number | undefined
-  /** Sees each request before it is parsed. */
+  /** Called for each request, before its payload is parsed. */
   admit(request: StoreRequest): void
   openSession(store: string, shard: ShardId): void
-  /** The returned function must be called once, when the subscription ends. */
+  /**
+   * Called for each new subscription. Call the returned function once, when the subscription ends.
+   */
   subscribe(query: string): Unsubscribe
-  /** A call or subscription has not reached its shard from this host. */
+  /** Called when this host has failed to reach the shard of a call or subscription. */
   onStall(): void
-  /** Returns what the client may see. */
+  /** Removes what the client must not see from the host's handshake response. */
   welcome(welcome: StoreWelcome): StoreWelcome
-  /** Returns what the client may see. */
+  /** Removes what the client must not see from the error of a failed request. */
   error(error: ReplyError): ReplyError
-  /** Returns what the client may see of a function's response, or of an error of the cluster that takes its place. */
+  /**
+   * Removes what the client must not see from the response of a command or query. `isFromCluster`
+   * is true if the response is an error that Quorate raised instead of running the function.
+   */
   response(response: string, isFromCluster?: boolean): string
 }

@@ -1,4 +1,5 @@
-// The host's end of a client's subscriptions. A slow client gets only the latest response of each.
+// The host's side of the stream that carries a client's subscriptions. If the client reads slowly,
+// it gets only the latest response of each subscription.
 import { ByteReader, ByteWriter, QuorateError, isQuorateError } from '@quorate/core'
 import type { MaybePromise, ShardId, Unsubscribe } from '@quorate/core'
 import { errorResponse } from '@quorate/runtime/internal'
@@ -9,23 +10,33 @@ import { MESSAGE_BYTES } from './protocol.ts'
 import type { SessionPolicy } from './session-policy.ts'
 import type { Target } from './untrusted.ts'
 
-/** The maximum number of refusals that a client has not read yet. No memory pool accounts for them. */
+/**
+ * The maximum number of error responses for refused subscriptions that may wait for a client to
+ * read them. They need a limit of their own, because no memory pool counts them.
+ */
 const REFUSALS_MAX = 8_192
 
-/** The queries of a client's message, each with what it calls if it is authorized, and otherwise with its error response. */
+/**
+ * The authorization result for each query in a client's message, by query text. The value is the
+ * query's name and key if the subscription is allowed, and the error response if it is refused.
+ */
 type Verdicts = ReadonlyMap<string, Target | string>
 
 /**
- * A connection's state. Streams are synchronous and `authorize` is not, so the session authorizes before and after it calls
- * the stream.
+ * The state that a connection's `StoreSession` shares with its stream. The stream's methods are
+ * synchronous, so they cannot wait for authorization. The session therefore authorizes new
+ * subscriptions before it calls the stream, and authorizes outgoing results afterwards.
  */
 export interface Watcher extends StreamSender {
   readonly gateway: StoreGateway
   readonly user: string | undefined
   readonly policy: SessionPolicy | undefined
-  /** The verdicts for the message that is being handled. */
+  /** The authorization results for the client message that the stream is handling. */
   verdicts: Verdicts | undefined
-  /** The subscriptions with a result in the message that was just pulled. */
+  /**
+   * The queries whose results `pull` has put into the outgoing message. The session authorizes them
+   * again before it sends the message.
+   */
   readonly pulled: Target[]
 }
 
@@ -45,7 +56,8 @@ export async function verdictsOn(
       await authorize(target)
       verdicts.set(query, target)
     } catch (error) {
-      // The client opens the stream again after a temporary failure.
+      // Fail the whole request on a temporary or unexpected error, instead of refusing the
+      // subscription. After a temporary error, the client opens the stream again.
       if (!isQuorateError(error) || error.retryable) throw error
       if (++refusals > REFUSALS_MAX) throw tooManyRefusals()
       verdicts.set(query, errorResponse(error))

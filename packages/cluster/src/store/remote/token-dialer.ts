@@ -1,11 +1,15 @@
-// Gives an end-user port a token whenever it asks. Calls and subscriptions do not notice a renewal.
+// Sends the client's token whenever an end-user port requests it. Renewing a token does not
+// interrupt calls or subscriptions.
 import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Connection, Logger, MaybePromise } from '@quorate/core'
 import { TOKEN_BYTES_MAX, isTokenRequest, tokenFrame } from './token-frames.ts'
 
 type GetToken = () => MaybePromise<string | null | undefined>
 
-/** Gets a connection's first token before it dials, so that a slow function does not use up the handshake timeout. */
+/**
+ * Wraps a dialer so that its connections respond to token requests. The first token is fetched
+ * before dialing, so that a slow `getToken` does not use up the handshake timeout.
+ */
 export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logger): ClientDialer {
   return {
     async dial(address, handlers, options) {
@@ -18,7 +22,7 @@ export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logg
       }
       const onFrame = (frame: Uint8Array): void => {
         if (!isTokenRequest(frame)) return handlers.onFrame(frame)
-        // The host asks again until the current token has expired.
+        // Only log a failure, because the host repeats its request until the current token expires.
         respond().catch((error: unknown) => logger.warn({ error }, 'the token was not renewed'))
       }
       const onClose = (reason: string): void => handlers.onClose(reason)
@@ -29,8 +33,9 @@ export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logg
 }
 
 /**
- * Calls the token function. If it throws, the device may only be offline, so the client retries. If it returns no token, the
- * user has signed out.
+ * Calls `getToken` and validates the result. If `getToken` throws, the device may merely be
+ * offline, so the error is `UNAVAILABLE` and the client retries. If it returns no token, the user
+ * has signed out, so the error is `UNAUTHORIZED`.
  */
 async function freshToken(getToken: GetToken): Promise<string> {
   let token: unknown
@@ -47,7 +52,10 @@ async function freshToken(getToken: GetToken): Promise<string> {
   throw new QuorateError('UNAUTHORIZED', message)
 }
 
-/** Stops waiting on abort, so that a token function that hangs cannot keep the client from closing. */
+/**
+ * Waits for `token`, but rejects when `signal` aborts. A token function that hangs therefore cannot
+ * keep the client from closing.
+ */
 function unlessAborted(token: Promise<string>, signal: AbortSignal | undefined): Promise<string> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(abortError(signal as AbortSignal, 'connecting'))

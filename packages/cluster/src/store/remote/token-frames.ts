@@ -1,15 +1,24 @@
-// How an end-user port gets a token: the host asks after the hello and before each expiry, and the client responds.
-// The host keeps the schedule, because a page's clock may be wrong and a background tab's timers are throttled.
+// The frames with which an end-user port gets a client's token. The host requests a token after the
+// client's first frame, and again before each token expires. The host decides when to renew,
+// because a browser's clock may be wrong and the timers of a background tab are throttled.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { errorReply, okReply } from '../../protocol/reply.ts'
 import { FrameBuilder, MESSAGE_RECORD, WELCOME_RECORD, eachReply } from '../../rpc/frames.ts'
 
 export const TOKEN_BYTES_MAX = 16_384
-/** A token frame begins with an empty record, which never occurs in a frame of requests. */
+/**
+ * The first bytes of a token frame. They encode a record of length zero, which a frame of requests
+ * never contains, so the host can tell the two kinds of frame apart.
+ */
 const TOKEN_PREFIX = '\0\0\0\0'
 const REQUEST_BYTES_MAX = 128
 
-/** Asks for a token. A client without a token ignores the first record, and takes the second as its refusal. */
+/**
+ * Builds the frame with which the host requests a token. The frame has two records: the request
+ * itself, and an `UNAUTHORIZED` response to the handshake. A client with a token intercepts the
+ * whole frame and sends its token. A client without a token ignores the first record, and fails
+ * with the error in the second.
+ */
 export function tokenRequest(): Uint8Array {
   const frames = new FrameBuilder()
   const refusal = new QuorateError('UNAUTHORIZED', 'an end-user port needs a token')
@@ -24,7 +33,7 @@ export function isTokenRequest(frame: Uint8Array): boolean {
   try {
     eachReply(frame, (id) => (isRequest ||= id === MESSAGE_RECORD))
   } catch {
-    // The connection reports a malformed frame.
+    // Ignore a malformed frame here. The connection parses the frame again and reports the error.
   }
   return isRequest
 }
@@ -37,7 +46,7 @@ export function isTokenFrame(frame: Uint8Array): boolean {
   return frame[0] === 0 && frame[1] === 0 && frame[2] === 0 && frame[3] === 0
 }
 
-/** `undefined` if the token is empty, too long or not UTF-8. */
+/** Returns the token in a token frame, or `undefined` if it is empty, too long or not UTF-8. */
 export function readToken(frame: Uint8Array): string | undefined {
   const bytes = frame.subarray(TOKEN_PREFIX.length)
   if (bytes.length === 0 || bytes.length > TOKEN_BYTES_MAX) return undefined

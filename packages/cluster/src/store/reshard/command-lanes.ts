@@ -1,8 +1,13 @@
 // Keeps the commands of one client in call order while a reshard moves their keys.
 //
-// A command stays with its shard until that shard has responded, because only its sessions know whether the command has
-// run. Once a shard is sealed, its lane closes: refused commands and new ones wait there, and go on together and in order
-// when no command is pending at the shard any longer. Sending each refused command on by itself would let it be overtaken.
+// The commands that the client has in flight to one shard form a lane. A command stays in its lane
+// until the shard responds, because only that shard knows whether the command has run.
+//
+// A reshard seals an old shard, which from then on refuses all commands. When the client learns of
+// this, it closes the shard's lane. A closed lane holds back the refused commands, and also new
+// commands for the same shard. Once no command is in flight to the old shard and newer routes are
+// known, the held commands are sent to their new shards in call order. If each refused command were
+// resent immediately, a later command could overtake an earlier command.
 import { abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId, Unsubscribe } from '@quorate/core'
 import { isMovedError } from '@quorate/runtime/internal'
@@ -16,7 +21,7 @@ type Send = (shard: ShardId, options: CallOptions) => Promise<unknown>
 interface Command {
   readonly number: number
   readonly key: string
-  /** The key's shard while no reshard is known. */
+  /** The key's shard according to the store's partitioner. It applies while no reshard is known. */
   readonly firstShard: ShardId
   readonly options: CallOptions
   readonly untilMs: number
@@ -25,15 +30,18 @@ interface Command {
   reject(error: unknown): void
 }
 
-/** The commands of one shard. */
+/** The commands that are in flight to one shard, or held back because that shard was sealed. */
 interface Lane {
   readonly shard: ShardId
-  /** The routes that have led to the shard. */
+  /** The routes (the mapping of keys to shards) that were used for the lane's latest command. */
   layouts: Layouts | undefined
   pending: number
-  /** The waiting commands, each with the function that removes its timer and abort listener. */
+  /** The held commands, each with the function that removes its timer and abort listener. */
   readonly held: Map<Command, Unsubscribe>
-  /** The routes under which the shard has refused a command. The lane waits for newer ones. */
+  /**
+   * The routes that were used for the commands that the shard refused. The lane holds its commands
+   * until the current routes are not in this set.
+   */
   readonly refused: Set<Layouts | undefined>
   isLearning: boolean
 }
@@ -41,7 +49,10 @@ interface Lane {
 export class CommandLanes {
   readonly #routes: KeyRoutes
   readonly #open = new Map<ShardId, Lane>()
-  /** The closed lanes, older shards first, because a key's earlier commands wait there. */
+  /**
+   * The closed lanes, oldest shard first. After several reshards, a key can match several lanes. A
+   * new command must join the oldest of them, where the key's earlier commands are held.
+   */
   #closed: readonly Lane[] = []
   #layouts: Layouts | undefined
   #count = 0
@@ -50,7 +61,7 @@ export class CommandLanes {
     this.#routes = routes
   }
 
-  /** @param send - sends the command in the session of a shard */
+  /** @param send - sends the command to the given shard, in the client's session with that shard */
   run(key: string, firstShard: ShardId, options: CallOptions, send: Send): Promise<unknown> {
     const untilMs = this.#routes.clock.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
     return new Promise((resolve, reject) => {
@@ -137,7 +148,10 @@ export class CommandLanes {
     if (this.#closed.includes(lane)) this.#release(lane)
   }
 
-  /** Dispatches the commands of a closed lane again, once newer routes are known and no command is pending at its shard. */
+  /**
+   * Resends the held commands of a closed lane, provided that newer routes are known and no command
+   * is in flight to the lane's shard.
+   */
   #release(lane: Lane): void {
     if (lane.held.size > 0 && lane.refused.has(this.#routes.layouts()))
       return void this.#learn(lane)
@@ -166,7 +180,7 @@ function shardOf({ key, firstShard }: Command, layouts: Layouts | undefined): Sh
   return layouts?.shardOf(key) ?? firstShard
 }
 
-/** The waiting commands in call order. */
+/** Removes the held commands from a lane, and returns them in call order. */
 function takeHeld({ held }: Lane): Command[] {
   const commands = [...held.keys()].sort((a, b) => a.number - b.number)
   for (const end of held.values()) end()

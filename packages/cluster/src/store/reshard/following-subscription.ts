@@ -1,14 +1,22 @@
-// A subscription to one key that continues in the key's new shard, so that no subscriber notices a reshard.
+// A subscription to one key that moves to the key's new shard after a reshard, without the
+// subscriber noticing.
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { MOVED } from '@quorate/runtime/internal'
 import type { Layouts } from '../../routing/layouts.ts'
 import type { Subscriber } from '../queries/watch-results.ts'
 import type { KeyRoutes } from './routes.ts'
 
-/** After this many polls of about a second each without a new shard, a remote client should try another host. */
+/**
+ * How many times the host polls for the key's new shard before it reports a stall, which makes a
+ * remote client try another host. Each poll takes about a second.
+ */
 const STALLED_AFTER_POLLS = 3
 
-/** A new shard starts with the last state of the old one, so results never go back in time. */
+/**
+ * Subscribes on the key's current shard, and subscribes again on the new shard whenever the
+ * response is `MOVED`. The new shard starts with the old shard's final state, so the subscriber
+ * never gets an older result after a newer result.
+ */
 export function subscribeFollowing(
   routes: KeyRoutes,
   shardOf: (layouts: Layouts | undefined) => ShardId,

@@ -1,4 +1,4 @@
-// The shards of a custom store according to this host's copy of the shard map.
+// Maps the keys of a custom store to shards, according to this host's copy of the shard map.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, ShardId } from '@quorate/core'
 import { backoffMs, sleep } from '@quorate/core/internal'
@@ -13,7 +13,11 @@ import type { KeyRoutes } from './routes.ts'
 
 const RELEARN_MS = 1_000
 
-/** Clients number a store's original shards from 0. Shards that a reshard adds go by their numbers in the shard map. */
+/**
+ * A host's routes for one store. The routes identify shards as clients do: the store's original
+ * shards are numbered from 0, whereas a shard that a reshard has added keeps its cluster-wide
+ * number from the shard map.
+ */
 export class HostRoutes implements KeyRoutes {
   readonly clock: Clock
   readonly #cluster: Cluster
@@ -21,7 +25,7 @@ export class HostRoutes implements KeyRoutes {
   readonly #name: string
   #map: ShardMap | undefined
   #layouts: Layouts | undefined
-  /** The number of the store's shard 0 in the shard map. */
+  /** The number that the store's original shard 0 has in the shard map. */
   #first = Number.NaN
   #relearning: Promise<void> | undefined
 
@@ -46,13 +50,13 @@ export class HostRoutes implements KeyRoutes {
     return (this.#relearning ??= this.#poll().finally(() => (this.#relearning = undefined)))
   }
 
-  /** The number of a shard in the map. */
+  /** Converts a shard's number in the routes to its number in the shard map. */
   numberOf(shard: ShardId): ShardId {
     this.layouts()
     return isSetShard(shard) ? shard : this.#first + shard
   }
 
-  /** Whether a reshard has created the given set. */
+  /** Whether a reshard of this store has created the set of shards whose ID is `set`. */
   isAdded(set: number): boolean {
     return this.layouts()?.reshards.some(({ to }) => isInLayout(to, shardNumber(set, 0))) === true
   }

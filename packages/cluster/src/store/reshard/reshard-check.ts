@@ -1,4 +1,4 @@
-// Says whether a custom store can be resharded, as far as one host knows.
+// Checks whether a custom store can be resharded, as far as one host knows.
 import type { ReshardCheck } from '../../protocol/admin.ts'
 import { reshardableHash } from '../../routing/layouts.ts'
 import { protocolOf } from '../form-protocol.ts'

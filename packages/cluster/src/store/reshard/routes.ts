@@ -1,20 +1,34 @@
-// How the callers of a store with `perKey` learn of a reshard, and repeat a request that a sealed shard has refused.
+// Lets the callers of a store with `perKey` follow a reshard. A reshard seals each old shard, which
+// from then on refuses all requests. The caller then fetches newer routes (the mapping of keys to
+// shards), and retries on the new shard.
 import { QuorateError, abortError } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
 import { isMovedError, within } from '@quorate/runtime/internal'
 import type { Layouts } from '../../routing/layouts.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
-/** The routes of a host or of a remote client. A store's original shards are numbered from 0 here. */
+/**
+ * The routes of one store, as a host or a remote client knows them. In these routes, the store's
+ * original shards are numbered from 0.
+ */
 export interface KeyRoutes {
   readonly clock: Clock
-  /** The current routes, as a new object after each change; `undefined` while no reshard is known. */
+  /**
+   * Returns the current routes, or `undefined` while no reshard is known. Each change produces a
+   * new object, so callers can detect a change with `===`.
+   */
   layouts(): Layouts | undefined
-  /** Asks for newer routes. Resolves once there are some, or after about a second. Rejects only if they will never come. */
+  /**
+   * Fetches newer routes. Resolves when they arrive, or after about a second without them. Rejects
+   * only on a permanent failure, for example because the client is closed.
+   */
   relearn(): Promise<void>
 }
 
-/** Calls `attempt` again with newer routes, as long as a sealed shard refuses it. */
+/**
+ * Calls `attempt` with the current routes. Each time a sealed shard refuses the attempt, waits for
+ * newer routes and retries, until the timeout expires.
+ */
 export async function followingMoves<T>(
   routes: KeyRoutes,
   options: CallOptions,

@@ -1,4 +1,9 @@
-// Handles the requests of the shard map's leader during a reshard, on one replica of a store with `perKey`.
+// Moves records out of or into one replica of a store with `perKey` during a reshard. The leader of
+// the shard map coordinates the reshard, and this module handles its requests.
+//
+// The coordinator reads an old shard's records page by page through a feed (`RecordFeed`), and
+// writes them to the new shards. It also seals the old shard, which permanently stops that shard
+// from serving calls.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -8,19 +13,23 @@ import { decodeWithData, encodeAnswerJson, encodeWithData } from '../../protocol
 import type { FeedPosition, HandoverRequest, RecordPage } from '../../protocol/record-handover.ts'
 import { tableOf } from '../../routing/layouts.ts'
 
-/** A feed that is not read for this long belongs to an attempt that has failed. */
+/** A feed that is not read for this long is closed, on the assumption that its copy has failed. */
 const IDLE_MS = 3_600_000
 const PAGE_LENGTH_MAX = 262_144
 
-/** Passes the response of a read on, unless the shard is sealed or not filled yet. */
+/**
+ * Wraps a read, and returns its response if the shard is serving. Returns `MOVED` instead if the
+ * shard is sealed. Rejects if the shard is new and still receiving its records.
+ */
 export type WhileServing = (read: Promise<Uint8Array>) => Promise<Uint8Array>
 
 interface Feed {
   readonly id: string
   readonly records: RecordFeed
   readonly isSelective: boolean
-  /** The number of pages that have been read, and the last of them. */
+  /** The number of pages that have been read. */
   pages: number
+  /** The latest page, which is sent again if the coordinator retries its request. */
   last: Uint8Array | undefined
   idle: Timer | undefined
 }
@@ -42,7 +51,8 @@ export class ShardHandover {
       if (stage !== 'cleared') return
       stop()
       this.close()
-      // Take a snapshot now, because the disk keeps the deleted records until the next snapshot.
+      // The sealed shard's records have been deleted. Take a snapshot now, because they stay on
+      // disk until the next snapshot.
       host.clock.defer(() => void replica.takeSnapshot().catch(() => {}))
     })
   }
@@ -59,14 +69,18 @@ export class ShardHandover {
     if (request.op !== 'read' || request.isAfterSeal)
       await this.#replica.readBarrier('quorum', options)
     const loading = request.op === 'read' ? this.#feed?.records.loading : undefined
-    // A feed whose records were replaced is refused below.
+    // Wait until the feed has loaded its next keys from disk. If loading fails because the shard's
+    // state was replaced, as by a snapshot, `#read` reports that below.
     if (loading !== undefined) await loading.catch(() => {})
     while (machine.applying !== undefined) await machine.applying
     if (request.op === 'stage') return encodeAnswerJson(machine.handover?.stage ?? 'serving')
     return request.op === 'follow' ? encodeAnswerJson(this.#follow(request)) : this.#read(request)
   }
 
-  /** A seal is permanent, so a shard that still serves afterwards has also served during the read. */
+  /**
+   * Checking the shard after the read is enough. A seal is permanent, so a shard that is not sealed
+   * after the read was not sealed during the read either.
+   */
   readonly whileServing: WhileServing = async (read) => {
     const response = await read
     const { handover } = this.#program.machine
@@ -81,7 +95,12 @@ export class ShardHandover {
     this.#feed = undefined
   }
 
-  /** Completes an `own` entry. An incomplete copy gets this host's version if no old shard is left to report the version. */
+  /**
+   * Fills in an `own` entry, the log entry that makes a new shard start serving. Its field
+   * `declared` holds the store version and initial state that the old shards reported. An entry
+   * without `copy` comes from a forced recovery, after which the old shards may be gone. If such an
+   * entry lacks `declared`, the field is taken from this host's definition of the store.
+   */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry
     const { version, initial } = this.#program.machine.program

@@ -1,9 +1,12 @@
-// The clients of the stores that a host runs, which tasks get from `this.use`.
+// Keeps a client for each store that a host runs. A task gets these clients from `this.use`.
 import { QuorateError } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { specOf } from '../spec.ts'
 
-/** The clients of each host, by store name. A closed client stays until it is replaced, and rejects calls. */
+/**
+ * The clients of each host, by store name. A closed client stays in the map, and rejects calls,
+ * until a new client of that store replaces it.
+ */
 const clientsByHost = new WeakMap<Host, Map<string, object>>()
 
 export function addClient(host: Host, name: string, client: object): void {

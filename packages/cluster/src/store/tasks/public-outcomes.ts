@@ -1,7 +1,9 @@
-// Warns if end users can call the `done` or `failed` command of a task, and so mark their own order as paid.
+// Warns if end users can call an outcome command, which is the `done` or `failed` command of a
+// task. A user could then forge the outcome, for example to mark an unpaid order as paid.
 //
-// A definition does not list these commands. The start finds those that a command names literally, and the first task
-// reveals any other.
+// A store's definition does not list its outcome commands, so they are found in two ways. At
+// startup, the source code of the commands is searched for string literals after `done:` and
+// `failed:`. Any other outcome command is found when a task that names it starts.
 import type { Logger } from '@quorate/core'
 import type { StoreSpec } from '../spec.ts'
 
@@ -12,8 +14,8 @@ type Gateway = { readonly spec: StoreSpec }
 const served = new WeakMap<Gateway, { readonly logger: Logger; readonly seen: Set<string> }>()
 
 /**
- * Enables the warning for a store, and scans the source of its commands. Call this function when the store is opened to end
- * users.
+ * Enables the warning for a store, and scans the source of its commands. Call this function when
+ * the store is opened to end users.
  */
 export function watchOutcomeCommands(gateway: Gateway, logger: Logger): void {
   served.set(gateway, { logger, seen: new Set() })
@@ -24,7 +26,9 @@ export function watchOutcomeCommands(gateway: Gateway, logger: Logger): void {
   checkOutcomeCommands(gateway, names)
 }
 
-/** Warns once of each of these commands that end users can call. */
+/**
+ * Logs a warning for each of the named commands that end users can call, at most once per command.
+ */
 export function checkOutcomeCommands(
   gateway: Gateway,
   names: readonly (string | undefined)[],

@@ -1,4 +1,6 @@
-// Sends the steps of running tasks to the leaders of their shards, also after a reshard has moved their records.
+// Sends the state changes of tasks, such as a start or an outcome, to the leader of each task's
+// shard. If a reshard has moved a task's record, `follow` sends the change to the record's new
+// shard.
 import type { CallOptions, ShardId } from '@quorate/core'
 import { MOVED, isMovedError, linesOf } from '@quorate/runtime/internal'
 import { followingMoves } from '../reshard/routes.ts'

@@ -1,4 +1,5 @@
-// Gives a host the implementations of a store's tasks, which stay out of the definition that clients import.
+// Attaches the implementations of a store's tasks to its definition. Only hosts need them, so they
+// are kept out of the definition that clients import.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { SPAN_KINDS, inSpan } from '../tracing/spans.ts'
@@ -11,21 +12,24 @@ import type { EachClientOf, HostClientOf, TaskFunctions } from '../typing/client
 
 const CONCURRENCY_MAX = 4_096
 
-/** `this` in the function of a task. */
+/** The value of `this` in a task function. */
 export interface TaskContext {
   /**
-   * A UUID that all attempts of the task share. Pass it to the service that the task calls.
+   * A UUID that is the same in all attempts of the task. Pass it to the service that the task
+   * calls, so that the service can recognize a retry.
    *
-   * It survives a restore, also if a timer or outcome starts the task again with the same arguments.
+   * The key stays the same after a backup is restored. That includes a task that a timer or a
+   * `done` or `failed` command starts again with the same arguments.
    */
   readonly idempotencyKey: string
   /**
-   * Aborts when the task is cancelled or times out, or when its host closes or loses the lease.
+   * Aborts when the task is cancelled, the attempt times out, the host closes, or the host loses
+   * its lease on the task, which lets another host run it.
    *
-   * What the function returns or throws afterwards is ignored.
+   * After the abort, the result or error of the task function is ignored.
    */
   readonly signal: AbortSignal
-  /** The number of this attempt, from 1. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
   /** `this.key` of the command that started the task. */
   readonly key: string | undefined
@@ -40,7 +44,10 @@ export interface TaskContext {
   use<Definition extends StoreDefinition>(definition: Definition): HostClientOf<Definition>
 }
 
-/** A {@link TaskContext} as hosts provide it, whose clients also have `each`. */
+/**
+ * The {@link TaskContext} that hosts pass to a task. The clients that its `use` returns also have
+ * the method `each`.
+ */
 export interface HostTaskContext extends TaskContext {
   /**
    * Returns this host's client for a store, including its internal commands.
@@ -52,7 +59,8 @@ export interface HostTaskContext extends TaskContext {
     definition: Definition,
   ): HostClientOf<Definition> & EachClientOf<Definition, 'host'>
   /**
-   * With an overload, a test can call a task with a fake `TaskContext`.
+   * This overload makes a plain `TaskContext` assignable to this type, so that a test can call a
+   * task with a fake context.
    *
    * @hidden
    */
@@ -62,21 +70,24 @@ export interface HostTaskContext extends TaskContext {
 /** Options of {@link withTasks}. */
 export interface WithTasksOptions {
   /**
-   * The most tasks of the store that run at once on one host, up to 4,096.
+   * The maximum number of the store's tasks that run concurrently on one host, up to 4,096.
    *
-   * @defaultValue No total: each task name has its own limit.
+   * @defaultValue No limit on the total. Each task name has its own limit.
    */
   readonly concurrency?: number | undefined
   /**
-   * The most tasks of a name that run at once on one host, up to 4,096, as in `{ mail: 8 }`.
+   * For each task name, the maximum number of tasks that run concurrently on one host, up to 4,096.
+   * An example is `{ mail: 8 }`.
    *
    * @defaultValue `concurrency` if it is set, and otherwise `64` for each name
    */
   readonly concurrencyByName?: Readonly<Record<string, number>> | undefined
   /**
-   * An OpenTelemetry tracer. Each attempt of these tasks then has an active span, in a trace of its own.
+   * An OpenTelemetry tracer. Each attempt of these tasks then has an active span, in a trace of its
+   * own.
    *
-   * The attribute `messaging.message.id` is the task's `idempotencyKey`, which all of its attempts share.
+   * The attribute `messaging.message.id` is the task's `idempotencyKey`, which all of its attempts
+   * share.
    *
    * @defaultValue No spans.
    */
@@ -84,9 +95,11 @@ export interface WithTasksOptions {
 }
 
 /**
- * Returns a definition for hosts, with the functions that commands start with `this.task`.
+ * Adds task functions to a store's definition, and returns the new definition for hosts to run.
+ * Commands start these functions with `this.task`.
  *
- * A function runs at least once. If it throws an `ApplicationError`, its task fails. Other errors are retried with backoff.
+ * A task function runs at least once. If it throws an `ApplicationError`, the task fails. After any
+ * other error, the function is retried with backoff.
  *
  * @typeParam Definition - the result of `defineStore`
  * @param definition The result of `defineStore`.

@@ -1,4 +1,5 @@
-// Passes an operator's requests to the shards of a test's store, through the code that a host uses.
+// Implements `storeAdmin` for `testStore`. Requests about timers and records run through the same
+// code as on a host, but reach the in-memory shards directly.
 import { defaultLimits } from '@quorate/core'
 import type { Clock, ShardId } from '@quorate/core'
 import { linesOf, messageOf } from '@quorate/runtime/internal'
@@ -35,7 +36,8 @@ export function localAdmin(store: LocalStore, clock: Clock): AdminLink {
 
 async function answer(store: LocalStore, shard: ShardId, request: Uint8Array): Promise<Uint8Array> {
   const [tag, body] = [request[0], request.subarray(1)]
-  // A listing must not start an unused shard, which `upgrade` would then migrate.
+  // Do not create an unused shard just to list its timers. A later `upgrade` would migrate that
+  // shard although the test has never used it.
   if (tag === TAGS.listTimers && !store.shards.has(shard)) return toJson({ rows: [] })
   const local = store.programOf(shard)
   const submit = async (lines: readonly string[]): Promise<string[]> =>

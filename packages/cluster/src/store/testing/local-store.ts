@@ -1,4 +1,4 @@
-// The shards of one store in a test, and the clients that reach them without a network.
+// The in-memory shards of one store in `testStore`, and the clients that call them directly.
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AGAIN, LocalProgram, refuseInternal, sizeOver } from '@quorate/runtime/internal'
@@ -11,12 +11,12 @@ import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { LocalContext } from '@quorate/runtime/internal'
 
-/** What the stores of one test share. */
+/** The clock, random generator and failure handler that all stores of one test share. */
 export type TestContext = Pick<LocalContext, 'clock' | 'random' | 'onFailure'>
 
 export class LocalStore {
   spec: StoreSpec
-  /** The shards that have been used. */
+  /** The shards that exist so far. A shard is created when it is first used. */
   shards: Map<ShardId, LocalProgram> = new Map()
   readonly #context: TestContext
   readonly #listeners = new Set<() => void>()
@@ -27,7 +27,10 @@ export class LocalStore {
     this.#context = context
   }
 
-  /** The client of a remote user, or without `user` that of a host. */
+  /**
+   * Returns a client that behaves like the remote client of `user`. Without `user`, it behaves like
+   * a host's own client, which may call internal functions.
+   */
   clientOf(user?: string): ShardCalls {
     const { clock, random } = this.#context
     const client =
@@ -66,7 +69,10 @@ export class LocalStore {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Upgrades all shards to a new definition. Task functions that the new definition lacks are carried over. */
+  /**
+   * Upgrades all shards to a new definition. A task function of the old definition is kept unless
+   * the new definition has a function of the same name.
+   */
   async upgrade(next: StoreSpec): Promise<void> {
     const { program, partitioner, tasks } = this.spec
     if (
@@ -123,7 +129,8 @@ export class LocalStore {
 
   #subscribe(run: () => string, subscriber: Subscriber): Unsubscribe {
     const update = (): void => subscriber.onResponse(run())
-    // The first response must come after this call has returned, but an invalid query must throw here.
+    // Run the query once now and discard the result, so that an invalid query throws here. The
+    // first response is deferred, because it must arrive after this method has returned.
     run()
     this.#context.clock.defer(() => this.#listeners.has(update) && update())
     return this.onChange(update)

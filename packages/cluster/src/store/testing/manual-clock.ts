@@ -1,4 +1,5 @@
-// A clock that moves only when a test sets it. It uses no platform timer, so fake timers do not affect it.
+// A clock that moves only when a test sets it. It uses no platform timer, so fake timers do not
+// affect it.
 import type { Clock, Timer } from '@quorate/core'
 
 export class ManualClock implements Clock {
@@ -9,7 +10,7 @@ export class ManualClock implements Clock {
     this.#nowMs = nowMs
   }
 
-  /** When the first timer is due; `Infinity` without one. */
+  /** The time at which the earliest timer is due, or `Infinity` if no timer is set. */
   get nextAt(): number {
     return [...this.#timers].reduce((first, { atMs }) => Math.min(first, atMs), Infinity)
   }
@@ -32,7 +33,10 @@ export class ManualClock implements Clock {
     queueMicrotask(callback)
   }
 
-  /** Runs the timers that are due by then. The clock never moves back. */
+  /**
+   * Moves the clock forward to `atMs`, and runs the timers that are due. If `atMs` is in the past,
+   * the time does not change.
+   */
   moveTo(atMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, atMs)
     for (const timer of this.#timers) {

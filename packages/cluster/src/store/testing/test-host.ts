@@ -1,4 +1,5 @@
-// The stores of one test on a common clock, which jumps from one due timer or task to the next.
+// Runs the stores of one test on a shared manual clock. `advance` moves the clock directly from one
+// due timer or task to the next.
 import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import { Exclusive, LocalTasks, within } from '@quorate/runtime/internal'
 import type { StoreDefinition } from '../definition.ts'
@@ -9,11 +10,12 @@ import type { Attempt } from '@quorate/runtime/internal'
 import { ManualClock } from './manual-clock.ts'
 
 /**
- * Limits the rounds of timers and tasks at one instant. An endless chain would never yield to the event loop, so the test's
- * own timeout could not end it.
+ * The maximum number of times that due timers and tasks are run while the clock stands still.
+ * Timers or tasks that start each other endlessly would never yield to the event loop, so the test
+ * runner's timeout could not stop them.
  */
 const ROUNDS_PER_INSTANT_MAX = 2_000
-/** Created at import, before a test installs fake timers. */
+/** A real-time clock. It is created at import, before a test can install fake timers. */
 const realClock = systemClock()
 
 export class TestHost {
@@ -69,7 +71,11 @@ export class TestHost {
     })
   }
 
-  /** Records a missing store as a failure of the test. Otherwise retries and the `failed` command would hide the mistake. */
+  /**
+   * Returns the store that a task has requested with `this.use`. A missing store is also recorded
+   * as a failure of the test. If the error only reached the task, the task's retries and its
+   * `failed` command would hide the mistake.
+   */
   #storeForTask(definition: StoreDefinition): LocalStore {
     try {
       return this.storeOf(definition)
@@ -101,9 +107,10 @@ export class TestHost {
   }
 
   /**
-   * Waits for the running task attempts. A task that waits for real I/O looks like one that the test holds back on purpose.
-   * Each attempt therefore gets a short span of real time, and then counts as hanging until it is aborted or the test
-   * advances the clock again.
+   * Waits for the running task attempts, for at most `taskWaitMs` of real time each. The wait is
+   * limited because the test may be blocking a task on purpose, which looks the same as slow I/O.
+   * An attempt that is still running afterwards is added to `hanging`. It is not awaited again
+   * until it is aborted or the test calls `advance` again.
    */
   async #awaitAttempts(hanging: WeakSet<Attempt>): Promise<void> {
     for (;;) {

@@ -1,4 +1,5 @@
-// The test helper for custom stores: checks its options, and adds the controls of a test to a client.
+// `testStore`, the test helper for custom stores. It validates its options, and returns a client
+// with extra methods such as `advance` and `upgrade`.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { adminLinks } from '../admin-link.ts'
@@ -15,20 +16,24 @@ import { TestHost } from './test-host.ts'
  * @typeParam Definition - the type of a result of `defineStore`
  */
 export interface TestStoreOptions<Definition extends StoreDefinition> {
-  /** Stubs of tasks, by name. They replace the functions of `withTasks`. */
+  /**
+   * Stub functions for tasks, by name. A stub replaces the function of the same name from
+   * `withTasks`.
+   */
   readonly tasks?: Partial<TaskFunctions<Definition, HostTaskContext>> | undefined
-  /** Other stores that tasks call. They share the clock. */
+  /** Other stores that tasks call through `this.use`. All stores of the test share one clock. */
   readonly stores?: readonly StoreDefinition[] | undefined
   /**
-   * The time at the start, in milliseconds since 1970.
+   * The initial time of the test's clock, in milliseconds since 1970.
    *
    * @defaultValue The current time.
    */
   readonly now?: number | undefined
   /**
-   * How long `advance` waits for a task in real milliseconds, before the clock moves on without its result.
+   * How long `advance` waits for a running task, in milliseconds of real time. After that, the
+   * test's clock moves on without the task's result.
    *
-   * Raise it for tasks with real I/O.
+   * Raise this value for tasks that do real I/O.
    *
    * @defaultValue `100`
    */
@@ -36,42 +41,51 @@ export interface TestStoreOptions<Definition extends StoreDefinition> {
 }
 
 /**
- * What a {@link TestStore} has besides the calls of a client.
+ * The methods that a {@link TestStore} has in addition to those of a normal client.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
 export interface TestControls<Definition extends StoreDefinition> {
-  /** Returns the client of a remote caller with this `this.user`. Internal commands and queries are refused. */
+  /**
+   * Returns a client that calls as a remote user. Commands and queries see `user` as `this.user`,
+   * and internal commands and queries are refused.
+   */
   as(user: string): ClientOf<Definition>
-  /** The result of `this.now()`, in milliseconds since 1970. */
+  /**
+   * Returns the time of the test's clock, in milliseconds since 1970. Commands get the same time
+   * from `this.now()`.
+   */
   now(): number
   /**
-   * Moves the clock, and runs each timer and task at its time. `advance(0)` runs those that are due.
+   * Moves the clock forward, and runs each timer and task when it is due. `advance(0)` runs the
+   * timers and tasks that are already due.
    *
-   * @throws The error of a timer's command, or of a task that has failed without a `failed` command.
-   *   The clock stops at that time.
+   * @throws The error of a timer's command, or of a task that has failed and has no `failed`
+   *   command. The clock stops at the time of the error.
    * @throws `INVALID_OPTIONS` if a due task has no function.
-   * @throws `INVALID_ARGUMENT` if a task uses a store that the option `stores` lacks.
+   * @throws `INVALID_ARGUMENT` if a task uses a store that is not listed in the option `stores`.
    * @throws The `AssertionError` of any attempt of a task.
    */
   advance(durationMs: number): Promise<void>
   /**
-   * Returns a store of the option `stores`.
+   * Returns the test client of a store that is listed in the option `stores`.
    *
-   * @typeParam Other - the type of its definition
+   * @typeParam Other - the type of that store's definition
    */
   use<Other extends StoreDefinition>(definition: Other): TestStore<Other>
   /**
-   * Deploys a later definition, migrates all state, and returns its client. Timers, tasks and stubs stay.
+   * Deploys a later definition of the store, migrates all state, and returns a client for the new
+   * definition. Timers, tasks and stubs are kept.
    *
-   * @typeParam Next - the type of that definition
+   * @typeParam Next - the type of the new definition
    * @throws The error of a migration.
    */
   upgrade<Next extends StoreDefinition>(definition: Next): Promise<TestStore<Next>>
 }
 
 /**
- * The client of a host, with {@link TestControls}.
+ * A store client like that of a host, which may call internal functions, extended with
+ * {@link TestControls}.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -89,7 +103,7 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   /** See {@link TestControls.use}. */
   use<Other extends StoreDefinition>(definition: Other): EachTestStore<Other>
   /**
-   * With an overload, the `TestStore` of a store with `initial` is assignable to this type.
+   * This overload makes the `TestStore` of a store with `initial` assignable to this type.
    *
    * @hidden
    */
@@ -97,7 +111,7 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   /** See {@link TestControls.upgrade}. */
   upgrade<Next extends StoreDefinition>(definition: Next): Promise<EachTestStore<Next>>
   /**
-   * Like the overload of `use`.
+   * This overload makes the `TestStore` of a store with `initial` assignable to this type.
    *
    * @hidden
    */
@@ -106,9 +120,11 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   EachClientOf<Definition, 'host'>
 
 /**
- * Runs a custom store in memory, on the engine of a host but without a cluster. It needs no `close`.
+ * Runs a custom store in memory, with the same engine as a host but without a cluster. The store
+ * does not need to be closed.
  *
- * Timers and tasks start only during `advance`. Time limits of functions and memory quotas do not apply.
+ * Timers and tasks start only during `advance`. The time limit for commands and queries does not
+ * apply, and neither do memory quotas.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  * @param definition The result of `defineStore` or `withTasks`.
@@ -132,7 +148,8 @@ export function testStore<Definition extends StoreDefinition>(
   options?: NoInfer<TestStoreOptions<Definition>>,
 ): EachTestStore<Definition>
 /**
- * The signature for mocks and `ReturnType`, which need no `each`.
+ * TypeScript uses the last overload for `ReturnType` and for typed mocks. This overload omits
+ * `each`, so that a mock does not have to implement that method.
  *
  * @hidden
  */

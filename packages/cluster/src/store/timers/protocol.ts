@@ -1,5 +1,6 @@
-// An operator's requests about the timers and tasks of a store, and their responses. They pass from a client to any host,
-// and from there to the leaders of the shards.
+// The requests with which an operator manages the timers and tasks of a store, and their responses.
+// A client sends a request to any host, which forwards it to the leaders of the shards. In a
+// listing, each timer or task is one row.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
@@ -7,14 +8,14 @@ import type { TimerRef, TimerRow } from '@quorate/runtime/internal'
 
 export type { TimerRef, TimerRow }
 
-/** The most rows of a page. */
+/** The maximum number of rows in a page. */
 export const TIMER_ROWS_MAX = 1_000
 const EXACT_FIELDS = ['key', 'user', 'state', 'id', 'name'] as const
 
 /** Selects a page of the rows that match all given filters. */
 export interface TimerFilter {
   readonly limit: number
-  /** The `next` of the previous page. */
+  /** The cursor that the previous page returned in `next`. */
   readonly after?: string | undefined
   readonly shard?: ShardId | undefined
   readonly key?: string | undefined
@@ -27,47 +28,61 @@ export interface TimerFilter {
   readonly name?: string | undefined
 }
 
-/** What an operator can do with a failure. */
+/**
+ * What an operator can do with a failure, which is a failed timer or task that the store has kept.
+ */
 export type FailureAction = 'retry' | 'dismiss'
 
 /** The result of retrying or dismissing one page of failures. */
 export interface ResolvedPage {
   readonly count: number
-  /** The failures that cannot be retried, and stay. */
+  /** The number of failures that cannot be retried. They remain in the store. */
   readonly skipped: number
   readonly next?: string | undefined
 }
 
-/** Rows in the order of shard, id and key. The order of due times would repeat or skip timers that fire between two pages. */
+/**
+ * A page of a listing, sorted by shard, id and key. Sorting by due time would duplicate or skip
+ * timers that fire between the requests for two pages.
+ */
 export interface TimerPage {
   readonly rows: readonly TimerRow[]
-  /** Present if more rows follow. */
+  /** The cursor for the next page. Absent on the last page. */
   readonly next?: string | undefined
 }
 
-/** The timers of one store. */
+/** Manages the timers and tasks of one store. */
 export interface TimerAdmin {
   list(filter: TimerFilter, timeoutMs: number): Promise<TimerPage>
   /** Deletes a waiting or failed timer, and resolves with whether it existed. */
   cancel(timer: TimerRef, timeoutMs: number): Promise<boolean>
-  /** Retries or dismisses a page of failures. Following `next` visits each failure once, even if it fails again. */
+  /**
+   * Retries or dismisses one page of failures. A caller that pages with `next` handles each failure
+   * once, even if a retried timer or task fails again in the meantime.
+   */
   resolve(action: FailureAction, filter: TimerFilter, timeoutMs: number): Promise<ResolvedPage>
 }
 
-/** Whether a row passes a filter, apart from its shard and cursor. */
+/** Whether a row matches a filter. The filter's `shard` and `after` are not checked. */
 export function matchesFilter(row: TimerRow, filter: TimerFilter): boolean {
   const isEqual = (field: (typeof EXACT_FIELDS)[number]): boolean =>
     filter[field] === undefined || row[field] === filter[field]
   return EXACT_FIELDS.every(isEqual) && row.id.startsWith(filter.prefix ?? '')
 }
 
-/** The cursor of the page after a row. It needs no quotes in a shell or URL. */
+/**
+ * Returns the cursor for the page that starts after the given row. The cursor is escaped so that it
+ * needs no quoting in a shell or URL.
+ */
 export function cursorAfter({ shard, id, key = '' }: TimerRef): string {
   const escaped = (character: string): string => `%${character.charCodeAt(0).toString(16)}`
   return encodeURIComponent(JSON.stringify([shard, id, key])).replaceAll(/[!'()*~]/g, escaped)
 }
 
-/** The row after which a page starts. */
+/**
+ * Decodes a cursor into the shard, id and key of the last row of the previous page. Without a
+ * cursor, the listing starts at shard 0.
+ */
 export function parseCursor(cursor: string | undefined): {
   shard: ShardId
   id?: string
@@ -79,7 +94,7 @@ export function parseCursor(cursor: string | undefined): {
     if (typeof id === 'string' && typeof key === 'string')
       return { shard: checkInteger('shard', shard, 0), id, key }
   } catch {
-    // Reported below.
+    // Input that cannot be decoded gets the error below.
   }
   throw invalid('the cursor must be the one that the previous page has returned')
 }
@@ -107,30 +122,35 @@ export function checkRef(
     throw invalid('kind must be "timer" or "task", and id and key must be strings')
 }
 
-/** The object in a request or response, without validation of its fields. */
+/** Parses a request or response as a JSON object, without validating its fields. */
 export function parseTimerMessage<Message>(bytes: Uint8Array): Message {
   try {
     const message: unknown = JSON.parse(decodeUtf8(bytes))
     if (typeof message === 'object' && message !== null) return message as Message
   } catch {
-    // Reported below.
+    // Input that cannot be decoded gets the error below.
   }
   throw invalid('a request about timers must be a JSON object')
 }
 
-/** The error for a host of release 0.3.0, which knows neither request. */
+/** Returns the error for a host of release 0.3.0, which cannot list or cancel timers. */
 export function timersNotSupported(): QuorateError {
   const message = 'a host of release 0.3.0 cannot list or cancel timers: upgrade all hosts'
   return new QuorateError('NOT_SUPPORTED', message)
 }
 
-/** The error for a host of release 0.4.0 or earlier. */
+/**
+ * Returns the error for a host of release 0.4.0 or earlier, which cannot retry or dismiss failures.
+ */
 export function resolveNotSupported(): QuorateError {
   const message = 'a host of an earlier release cannot retry or dismiss failures: upgrade all hosts'
   return new QuorateError('NOT_SUPPORTED', message)
 }
 
-/** Checks the shard and rejects unknown fields, because ignoring a field of a later release could select the wrong timer. */
+/**
+ * Validates the shard, and rejects unknown fields. An unknown field may be a filter from a later
+ * release, and ignoring it could select the wrong timer.
+ */
 function checkCommon(shard: ShardId, shards: number, unknown: object): void {
   checkInteger('the shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')
   const [field] = Object.keys(unknown)

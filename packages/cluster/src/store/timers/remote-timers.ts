@@ -1,4 +1,4 @@
-// The timers of a store for a process that is not one of its hosts, such as the CLI.
+// Manages the timers and tasks of a store from a remote client, such as the CLI.
 import { isQuorateError } from '@quorate/core'
 import type { RemoteHosts } from '../remote/remote-hosts.ts'
 import { resolveNotSupported, timersNotSupported } from './protocol.ts'

@@ -13,12 +13,17 @@ import {
 } from './protocol.ts'
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
-/** A page ends once its ids, keys and details of failures have this many characters. */
+/**
+ * The soft size limit of a page, in characters. It counts the ids and keys of the rows, and the
+ * cause, arguments and result of failed rows.
+ */
 const IDS_LENGTH_MAX = 65_536
 
 /**
- * Responds with a page, which is linearizable for records in memory. The listing runs no function of the store, so it works
- * with any version of the state.
+ * Returns a page of the shard's timers and tasks, encoded as JSON. The page is linearizable if the
+ * records are in memory; commands can run while records are loaded from disk. The listing calls
+ * none of the store's functions, so it works even if the state has a different version than this
+ * host's definition.
  */
 export async function listShardTimers(
   replica: ReadReplica,
@@ -35,7 +40,7 @@ export async function listShardTimers(
   const matches = (row: TimerRow): boolean =>
     (afterId === undefined || isAfter(row, { id: afterId, key: cursor.key })) &&
     matchesFilter(row, filter)
-  // One more row than the limit shows whether another page follows.
+  // Collect one row more than the limit, to find out whether another page follows.
   const first = new FirstById(limit + 1)
   for (const row of timerRows(machine, key, filter.state)) {
     if (!(row instanceof Promise)) {
@@ -52,7 +57,11 @@ export async function listShardTimers(
   return encodeUtf8(JSON.stringify(pageOf(rows, limit)))
 }
 
-/** Cancels a timer within a batch of commands. A separate log entry would always be stale on a busy shard. */
+/**
+ * Cancels a timer or task. The cancellation is submitted like a command, so that it joins a batch
+ * of commands. A log entry takes effect only if the state has not changed since the entry was
+ * prepared, so on a busy shard a separate entry would always be ignored.
+ */
 export async function cancelShardTimer(
   program: Pick<ProgramReplica, 'submit'>,
   request: Uint8Array,
@@ -65,7 +74,7 @@ export async function cancelShardTimer(
   return messageOf(responses)
 }
 
-/** The first rows that fit a page. */
+/** Returns as many of the first rows as fit a page, with a cursor if any rows are left over. */
 export function pageOf(sorted: readonly TimerRow[], limit: number): TimerPage {
   let length = 0
   for (const [at, row] of sorted.slice(0, -1).entries()) {
@@ -81,7 +90,10 @@ function isAfter(row: TimerRow, other: Pick<TimerRef, 'id' | 'key'>): boolean {
   return row.id === other.id ? (row.key ?? '') > (other.key ?? '') : row.id > other.id
 }
 
-/** Selects the first `count` rows by id. It holds at most twice that many, since a shard can have hundreds of thousands. */
+/**
+ * Selects the first `count` rows in order of id and key. It keeps at most twice `count` rows in
+ * memory, because a shard can have hundreds of thousands of timers.
+ */
 class FirstById {
   readonly #count: number
   readonly #kept: TimerRow[] = []

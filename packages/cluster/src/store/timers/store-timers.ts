@@ -1,4 +1,5 @@
-// Lists, cancels and retries the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
+// Lists, cancels and retries the timers and tasks of a whole store, from any host. This module
+// validates requests, but its callers must check permissions.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import {
@@ -59,8 +60,9 @@ export class StoreTimers implements TimerAdmin {
   }
 
   /**
-   * Reads a page, and appends the version of the routes to its cursor. A cursor names a shard by its position, which each
-   * step of a reshard changes, so a cursor of another version is refused.
+   * Reads a page, and appends the routing version to the page's cursor. A cursor identifies a shard
+   * by its index in the list of serving shards. Each step of a reshard changes that list and the
+   * routing version, so a cursor with a different version is refused.
    */
   #paging<Page extends Pick<TimerPage, 'next'>>(
     filter: TimerFilter,
@@ -91,7 +93,11 @@ export class StoreTimers implements TimerAdmin {
     )
   }
 
-  /** Derives the shard from the key, because a reshard can change the position of a key's shard between two requests. */
+  /**
+   * If `ref` has a key and the store has been resharded, replaces `ref.shard` with the key's
+   * current shard. The caller may have taken the shard number from an earlier response, and a
+   * reshard may have changed the numbers since then.
+   */
   #byKey<Ref extends Pick<TimerFilter, 'key' | 'shard'>>(ref: Ref): Ref {
     const shard =
       typeof ref.key === 'string' ? positionOf(this.#context.routes.layouts(), ref.key) : undefined
@@ -108,7 +114,8 @@ export class StoreTimers implements TimerAdmin {
     )
     const rows: TimerRow[] = []
     if (!(await this.#context.exists({ timeoutMs }))) return { rows }
-    // Each shard scans all its timers, so more shards are read at once only while the page is not full.
+    // Reading a shard is expensive, because it scans all its timers. Start with one shard, and
+    // double the number of shards that are read in parallel until the page is full.
     for (let width = 1; unread.length > 0; width = Math.min(2 * width, PARALLEL_SHARDS_MAX)) {
       const pages = unread
         .splice(0, width)
@@ -131,7 +138,8 @@ export class StoreTimers implements TimerAdmin {
     checkRef(timer, serving.shards)
     const left = this.#countdown(timeoutMs)
     if (!(await this.#context.exists({ timeoutMs }))) return false
-    // Send the request only once, because a retry could cancel a timer that a command has scheduled in the meantime.
+    // Send the request only once, because a retry could cancel a timer that a command has scheduled
+    // in the meantime.
     const options = { ...left(), once: true }
     return (await this.#ask<{ value: boolean }>(serving, TAGS.cancelTimer, timer, options)).value
   }

@@ -1,4 +1,5 @@
-// The parts of OpenTelemetry that Quorate uses, described by their members so that it needs no dependency.
+// Declares the parts of the OpenTelemetry API that Quorate uses as structural types, so that
+// Quorate does not depend on an OpenTelemetry package.
 import { isQuorateError } from '@quorate/core'
 
 /** The subset of an OpenTelemetry span that Quorate uses. */
@@ -7,40 +8,43 @@ export interface StoreSpan {
   setAttribute(name: string, value: string): unknown
   /** Records that the operation failed. */
   setStatus(status: { code: number; message?: string }): unknown
-  /** Called when the operation has settled. */
+  /** Ends the span. Quorate calls this when the operation has succeeded or failed. */
   end(): void
 }
 
-/** The subset of an OpenTelemetry tracer that Quorate uses, as `trace.getTracer(name)` of `@opentelemetry/api` returns it. */
+/**
+ * The subset of an OpenTelemetry tracer that Quorate uses. `trace.getTracer(name)` of
+ * `@opentelemetry/api` returns such a tracer.
+ */
 export interface StoreTracer {
   /**
-   * Calls `work` with a new span, which is active meanwhile.
+   * Starts a span and passes it to `work`. The span is the active span while `work` runs.
    *
-   * @typeParam Work - a function that ends the span
+   * @typeParam Work - the type of `work`, which must end the span
    */
   startActiveSpan<Work extends (span: StoreSpan) => unknown>(
     name: string,
     options: {
-      /** A `SpanKind`. */
+      /** A value of OpenTelemetry's `SpanKind`. */
       kind: number
       /** Whether the span begins a trace of its own. */
       root?: boolean
-      /** Describe the call or the attempt. */
+      /** The attributes of the span, which describe the store call or the task attempt. */
       attributes: Record<string, string | number>
     },
     work: Work,
   ): ReturnType<Work>
 }
 
-/** The member of a client that has the name of its store. */
+/** The property under which a client keeps the name of its store. */
 export const STORE_NAME: unique symbol = Symbol.for('@quorate/store-name')
 
-/** The values of `SpanKind`, which the specification fixes. */
+/** The numeric values of OpenTelemetry's `SpanKind` that Quorate uses. */
 export const SPAN_KINDS = { client: 2, consumer: 4 } as const
-/** `SpanStatusCode.ERROR`. */
+/** The numeric value of OpenTelemetry's `SpanStatusCode.ERROR`. */
 const ERROR = 2
 
-/** Ends a span once `work` has settled. */
+/** Runs `work`, and then ends the span. If `work` throws or rejects, marks the span as failed. */
 export async function inSpan<T>(span: StoreSpan, work: () => T): Promise<Awaited<T>> {
   try {
     return await work()
@@ -52,7 +56,10 @@ export async function inSpan<T>(span: StoreSpan, work: () => T): Promise<Awaited
   }
 }
 
-/** Records the code of an error, but not its message, which may show a key or a value. */
+/**
+ * Marks a span as failed. Only the error's code is recorded, because its message may reveal a key
+ * or a value.
+ */
 export function failSpan(span: StoreSpan, error: unknown): void {
   const code = isQuorateError(error) ? error.code : 'Error'
   span.setAttribute('error.type', code)

@@ -1,22 +1,26 @@
-// Spans for the calls of a custom store. A client without this wrapper spends nothing on tracing.
+// Creates tracing spans for the calls of a custom store. Tracing is a wrapper around the client, so
+// an unwrapped client has no overhead.
 import { requirePart } from '@quorate/core/internal'
 import { SPAN_KINDS, STORE_NAME, inSpan } from './spans.ts'
 import type { StoreTracer } from './spans.ts'
 
 type Call = (...args: unknown[]) => unknown
 
-/** The methods that return commands and queries. */
+/** The client methods that select a key or shards, and return an object of commands and queries. */
 const SELECTORS: readonly PropertyKey[] = ['key', 'shard', 'all']
 
 /**
  * Wraps the client of a custom store so that each command and query creates an OpenTelemetry span.
  *
- * A span has the names of the store and the function, and any error code, but no key or arguments.
- * It covers all retries. Subscriptions, `keys` and `each` are not traced. Pass the original client to
- * `serveStores` and `storeAdmin`. For tasks, use the option `tracer` of {@link withTasks}.
+ * A span records the store's name, the function's name and any error code, but not the key or the
+ * arguments. One span covers all retries of a call. Subscriptions, `keys` and `each` are not
+ * traced.
+ *
+ * Pass the unwrapped client to `serveStores` and `storeAdmin`. To trace tasks, use the option
+ * `tracer` of {@link withTasks}.
  *
  * @typeParam Client - the result of `hostStore`, `connectStore` or `use`
- * @throws `TypeError` if `client` or `tracer` is another kind of object.
+ * @throws `TypeError` if `client` is not a store client, or `tracer` is not a tracer.
  *
  * @example
  * ```ts
@@ -59,7 +63,7 @@ export function tracedClient<Client extends object>(client: Client, tracer: Stor
   })
 }
 
-/** @throws TypeError unless `tracer` is one */
+/** @throws TypeError if `tracer` is not an OpenTelemetry tracer */
 export function checkTracer(caller: string, tracer: StoreTracer): void {
   requirePart(`the tracer of ${caller}`, tracer, ['startActiveSpan'], "trace.getTracer('shop')")
 }

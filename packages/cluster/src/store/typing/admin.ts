@@ -1,77 +1,95 @@
-// What programs can do with the timers, tasks and records of a custom store, as `quorate stores` does.
+// The types of `storeAdmin`, with which a program manages the timers, tasks and records of a custom
+// store, like the command `quorate stores`.
 import type { CallOptions, KeyPart, ShardId } from '@quorate/core'
 
 /** A timer or task, as {@link StoreAdmin.listTimers} returns it. */
 export interface StoreTimer {
-  /** Timers and tasks share their IDs. */
+  /** Whether this is a timer or a task. Both kinds use the same ID namespace. */
   readonly kind: 'timer' | 'task'
-  /** The shard that holds it. */
+  /** The shard that stores the timer or task. */
   readonly shard: ShardId
-  /** Unique within its key in a store with `perKey`, and otherwise within its shard. */
+  /**
+   * The ID of the timer or task. In a store with `perKey`, IDs are unique per key. In other stores,
+   * they are unique per shard.
+   */
   readonly id: string
-  /** The key of the command that has scheduled it. */
+  /** The key of the command that scheduled the timer or started the task. */
   readonly key?: string | undefined
-  /** Only a task can be `running`. */
+  /** The current state. Only a task can be `running`. */
   readonly state: 'waiting' | 'running' | 'failed'
-  /** The name of the command or task that it runs. */
+  /** The name of the timer's command, or the name of the task. */
   readonly name: string
-  /** When it is due or has failed, or when the lease of a running task ends, in milliseconds since 1970. */
+  /**
+   * A time in milliseconds since 1970, whose meaning depends on `state`. For `waiting`, it is the
+   * due time. For `running`, it is the end of the host's lease on the task. For `failed`, it is the
+   * time of the failure.
+   */
   readonly atMs: number
-  /** The number of a task's attempts that have started. */
+  /** For a task, the number of attempts that have started. */
   readonly attempt?: number | undefined
-  /** The user as whom it runs. */
+  /** The user that the timer or task runs as. */
   readonly user?: string | undefined
-  /** The last error. */
+  /** The most recent error of the timer or task. */
   readonly error?: string | undefined
-  /** The cause of that error. */
+  /** The cause of `error`. */
   readonly cause?: string | undefined
-  /** Set if {@link StoreAdmin.retryFailures} can run it again. */
+  /** Set if this is a failure that {@link StoreAdmin.retryFailures} can run again. */
   readonly canRetry?: true | undefined
-  /** The arguments of a failure that can be retried, unless they are very large. */
+  /**
+   * The arguments of a failed timer or task that can be retried. Omitted if they are very large.
+   */
   readonly args?: readonly unknown[] | undefined
-  /** For a failed outcome command, the result or error of its task. */
+  /**
+   * The task's result or error that was passed to its `done` or `failed` command. Present only if
+   * that command has thrown.
+   */
   readonly result?: unknown
 }
 
 /** Selects the timers and tasks that match all given fields. */
 export interface StoreTimerFilter extends CallOptions {
-  /** Only those with this ID. */
+  /** Selects the timers and tasks with this ID. */
   readonly id?: string | undefined
-  /** Only those whose ID has this prefix. */
+  /** Selects the timers and tasks whose ID has this prefix. */
   readonly prefix?: string | undefined
-  /** Only those of this key. */
+  /** Selects the timers and tasks of this key. */
   readonly key?: string | readonly KeyPart[] | undefined
-  /** Only those of this shard. */
+  /** Selects the timers and tasks in this shard. */
   readonly shard?: ShardId | undefined
-  /** Only timers of this command, and tasks of this name. */
+  /** Selects the timers that run the command of this name, and the tasks of this name. */
   readonly name?: string | undefined
-  /** Only those that run as this user. */
+  /** Selects the timers and tasks that run as this user. */
   readonly user?: string | undefined
 }
 
 /** Options of {@link StoreAdmin.listTimers}. */
 export interface ListTimersOptions extends StoreTimerFilter {
-  /** Only those in this state. */
+  /** Selects the timers and tasks in this state. */
   readonly state?: StoreTimer['state'] | undefined
   /**
-   * The most rows of the page, up to 1,000.
+   * The maximum number of timers and tasks in the page, up to 1,000.
    *
    * @defaultValue `100`
    */
   readonly limit?: number | undefined
-  /** The `next` of the previous page. */
+  /** The cursor that the previous page returned in `next`. */
   readonly after?: string | undefined
 }
 
 /** A page of {@link StoreAdmin.listTimers}. */
 export interface StoreTimersPage {
-  /** Sorted by shard, ID and key. */
+  /** The timers and tasks, sorted by shard, ID and key. */
   readonly rows: readonly StoreTimer[]
-  /** The `after` of the next page; absent on the last page. */
+  /** The cursor to pass as `after` to get the next page. Absent on the last page. */
   readonly next?: string | undefined
 }
 
-/** Options of {@link StoreAdmin.cancelTimer}. A store with `perKey` needs `key`, and another store with several shards `key` or `shard`. */
+/**
+ * Options of {@link StoreAdmin.cancelTimer}.
+ *
+ * A store with `perKey` requires `key`. A store with `initial` requires either `key` or `shard`,
+ * unless it has only one shard.
+ */
 export interface CancelTimerOptions extends CallOptions {
   /** The timer's key, which also selects its shard. */
   readonly key?: string | readonly KeyPart[] | undefined
@@ -79,7 +97,12 @@ export interface CancelTimerOptions extends CallOptions {
   readonly shard?: ShardId | undefined
 }
 
-/** Selects failures: one by its `id`, or many with `all`. `timeoutMs` applies to each 250 failures. */
+/**
+ * Selects failed timers and tasks. Pass `id` to select a single failure, or `all` to select every
+ * match.
+ *
+ * Failures are processed in batches of 250, and `timeoutMs` applies to each batch.
+ */
 export interface FailureFilter extends StoreTimerFilter {
   /** Selects every failure that matches the other fields. */
   readonly all?: boolean | undefined
@@ -89,21 +112,27 @@ export interface FailureFilter extends StoreTimerFilter {
 export interface FailureTotals {
   /** The number of failures that were retried or dismissed. */
   readonly count: number
-  /** The number of failures that cannot be retried, and stay. */
+  /** The number of failures that cannot be retried. They remain in the store. */
   readonly skipped: number
 }
 
 /**
  * A record of a store with `perKey`, as it is stored.
  *
- * @typeParam State - the state in the record's `version`
+ * @typeParam State - the type of the state, as of the record's `version`
  */
 export interface StoreRecord<State = Record<string, unknown>> {
-  /** The key. A tuple key is one string. */
+  /** The record's key. A tuple key is returned in its encoded form, as one string. */
   readonly key: string
-  /** The store version that `state` belongs to. It is an earlier one until the record is migrated. */
+  /**
+   * The store version that `state` belongs to. Until the record is migrated, this is lower than the
+   * store's current version.
+   */
   readonly version: number
-  /** Identifies the version and state that were read. */
+  /**
+   * Identifies the version and state that were read. Pass it to a write, so that the write fails if
+   * the record has changed since.
+   */
   readonly etag: string
   /** A copy of the state. */
   readonly state: State
@@ -111,11 +140,14 @@ export interface StoreRecord<State = Record<string, unknown>> {
   readonly failure?: string | undefined
 }
 
-/** What {@link StoreAdmin.putRecord} writes. A {@link StoreRecord} is one. */
+/** The record that {@link StoreAdmin.putRecord} writes. You can also pass a {@link StoreRecord}. */
 export interface RecordWrite {
-  /** Which record to write. */
+  /** The key of the record to write. */
   readonly key: string | readonly KeyPart[]
-  /** The whole state, as JSON data. No schema checks it. `null` deletes the record. */
+  /**
+   * The whole state, as JSON data. The store's schemas do not validate it. Pass `null` to delete
+   * the record.
+   */
   readonly state: object | null
   /**
    * The store version that `state` belongs to. The store migrates a record of an earlier version.
@@ -123,7 +155,7 @@ export interface RecordWrite {
    * @defaultValue The current version.
    */
   readonly version?: number | undefined
-  /** Makes the write fail if the record has changed since it was read. */
+  /** The `etag` from an earlier read. The write fails if the record has changed since that read. */
   readonly etag?: string | undefined
 }
 
@@ -135,41 +167,48 @@ export interface PutRecordOptions extends CallOptions {
 
 /** Options of {@link StoreAdmin.deleteRecord}. */
 export interface DeleteRecordOptions extends CallOptions {
-  /** Makes the deletion fail if the record has changed since it was read. */
+  /**
+   * The `etag` from an earlier read. The deletion fails if the record has changed since that read.
+   */
   readonly etag?: string | undefined
 }
 
 /**
  * Manages the timers, tasks and records of a custom store. See {@link storeAdmin}.
  *
- * A change that fails with `OUTCOME_UNKNOWN` or `ABORTED` may have taken effect. The methods for records
- * reject with `NOT_SUPPORTED` unless the store has `perKey`.
+ * A change that fails with `OUTCOME_UNKNOWN` or `ABORTED` may have taken effect. The methods for
+ * records reject with `NOT_SUPPORTED` unless the store has `perKey`.
  */
 export interface StoreAdmin {
   /**
-   * Lists a page of timers and tasks. Each shard is read at its own moment.
+   * Lists a page of timers and tasks. The shards are read at different times, so the page is not a
+   * snapshot of the whole store.
    *
    * @throws `CONFLICT` if a reshard has moved the timers since the previous page.
    */
   listTimers(options?: ListTimersOptions): Promise<StoreTimersPage>
-  /** Cancels a timer or task, or dismisses its failure. Resolves with whether it existed. */
+  /** Cancels a timer or task, or deletes it if it has failed. Resolves with whether it existed. */
   cancelTimer(id: string, options?: CancelTimerOptions): Promise<boolean>
   /**
-   * Runs failed timers, tasks and outcome commands again, each once. It does not wait for their results.
+   * Retries each selected failure once. A failure is a failed timer, a failed task, or a task's
+   * `done` or `failed` command that has thrown. The call does not wait for the retries to finish.
    *
-   * @throws `INVALID_ARGUMENT` without `all`, if `id` is missing or several failures match.
+   * @throws `INVALID_ARGUMENT` if `all` is not set, and either `id` is missing or several failures
+   *   match.
    */
   retryFailures(filter: FailureFilter): Promise<FailureTotals>
   /**
    * Deletes failed timers and tasks permanently.
    *
-   * @throws `INVALID_ARGUMENT` without `all`, if `id` is missing or several failures match.
+   * @throws `INVALID_ARGUMENT` if `all` is not set, and either `id` is missing or several failures
+   *   match.
    */
   dismissFailures(filter: FailureFilter): Promise<FailureTotals>
   /**
-   * Reads a record without running a function of the store. Resolves with `undefined` if there is none.
+   * Reads a record without running a function of the store. Resolves with `undefined` if the record
+   * does not exist.
    *
-   * @typeParam State - the expected state, which is not checked
+   * @typeParam State - the expected type of the state, which is not checked at run time
    */
   getRecord<State = Record<string, unknown>>(
     key: string | readonly KeyPart[],
@@ -178,7 +217,8 @@ export interface StoreAdmin {
   /**
    * Creates or replaces a record, and keeps its timers and tasks.
    *
-   * @throws `CONFLICT` if the `etag` does not match, or if a different record exists and the write has neither `etag` nor `overwrite`.
+   * @throws `CONFLICT` if the `etag` does not match, or if a different record exists and the write
+   *   has neither `etag` nor `overwrite`.
    * @throws `INVALID_ARGUMENT` if the state is not JSON data, or does not fit the store's version.
    * @throws `LIMIT_EXCEEDED` if the record is too large.
    */
@@ -187,7 +227,8 @@ export interface StoreAdmin {
     options?: PutRecordOptions,
   ): Promise<'created' | 'replaced' | 'deleted' | 'unchanged'>
   /**
-   * Deletes a record and its timers, and lets its tasks finish. Resolves with whether it existed.
+   * Deletes a record and its timers, but lets its tasks finish. Resolves with whether the record
+   * existed.
    *
    * @throws `CONFLICT` if the `etag` does not match.
    */

@@ -1,4 +1,5 @@
-// The client of a store with `perKey`, and the types that derive clients and tasks from any definition.
+// The client types of a store with `perKey`, and helpers that derive the types of clients and task
+// functions from a store's definition.
 import type { AbortOptions, CallOptions, KeyPart } from '@quorate/core'
 import type { Calls } from '@quorate/runtime'
 import type { StoreCallOptions } from '../command-options.ts'
@@ -25,17 +26,18 @@ export interface PerKeyDefinition<
   Internal = unknown,
   Tasks = unknown,
 > extends StoreDefinition<Commands, Queries, Internal, Tasks> {
-  /** Tells this form from a store with `initial`. */
+  /** Distinguishes this definition from that of a store with `initial`. */
   readonly isPerKey: true
 }
 
 /**
- * Subscribes to the queries of a store with `perKey`, by the rules of `StoreWatches`.
+ * Subscribes to the queries of a store with `perKey`. The subscriptions behave as described for
+ * `StoreWatches`.
  *
  * @typeParam Queries - the queries of the store, by name
  */
 export interface PerKeyWatches<Queries> {
-  /** The queries of one record. */
+  /** Returns the queries of one record. Calling a query starts a subscription to its result. */
   key(key: string | readonly KeyPart[], options?: CallOptions): WatchedQueries<Calls<Queries>>
 }
 
@@ -50,16 +52,21 @@ export interface PerKeyClient<Commands, Queries> {
   readonly shards: number
   /** Returns the commands and queries of one record. */
   key(key: string | readonly KeyPart[], options?: StoreCallOptions): Calls<Commands & Queries>
-  /** Lists a page of the existing keys. Each shard is read at its own moment. End users may not call it. */
+  /**
+   * Lists a page of the existing keys. The shards are read at different times, so the page is not a
+   * snapshot of the whole store. End users may not call this method.
+   */
   keys(options?: StoreKeysOptions): Promise<StoreKeysPage>
   /** Subscriptions to the results of queries. */
   readonly watch: PerKeyWatches<Queries>
 }
 
 /**
- * The result of an overload for {@link PerKeyDefinition}: a {@link PerKeyClient}.
+ * The client type that functions such as `hostStore` return for a {@link PerKeyDefinition}. It is
+ * normally a {@link PerKeyClient}.
  *
- * A definition of type `any` also selects that overload, and keeps the client type of release 0.3.0.
+ * A definition of type `any` also matches the overloads for `PerKeyDefinition`. Such a definition
+ * gets a `StoreClient` instead, for compatibility with code written for release 0.3.0.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
@@ -69,7 +76,8 @@ export type PerKeyClientFor<Commands, Queries> = unknown extends Commands
   : PerKeyClient<Commands, Queries>
 
 /**
- * A {@link PerKeyClientFor} with {@link EachClient.each}.
+ * The client type of a store with `perKey` ({@link PerKeyClientFor}), extended with the method
+ * {@link EachClient.each}.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
@@ -78,10 +86,11 @@ export type EachClientFor<Commands, Queries> = PerKeyClientFor<Commands, Queries
   (unknown extends Commands ? unknown : EachClient<Queries>)
 
 /**
- * The method `each` of a definition with `perKey`. To require it in a parameter, write `ClientOf<typeof orders> & EachClientOf<typeof orders>`.
+ * The method `each`, which only the clients of a store with `perKey` have. For a parameter that
+ * needs `each`, use the type `ClientOf<typeof orders> & EachClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
- * @typeParam Caller - with `'host'`, it includes the internal queries
+ * @typeParam Caller - pass `'host'` to include the internal queries
  */
 export type EachClientOf<
   Definition extends StoreDefinition,
@@ -91,14 +100,18 @@ export type EachClientOf<
     ? EachClient<Caller extends 'host' ? Queries : PublicQueries<Queries, Internal>>
     : unknown
 
-/** The part of a client that ends it. */
+/** The methods that close a client. */
 export interface ClosableClient extends AsyncDisposable {
-  /** Ends the subscriptions, waits up to a second for calls in flight, and closes. Idempotent. */
+  /**
+   * Ends the subscriptions, waits up to a second for calls in flight, and closes the client.
+   * Idempotent.
+   */
   close(options?: AbortOptions): Promise<void>
 }
 
 /**
- * The client of a definition on a host, with the internal commands and queries: `HostClientOf<typeof orders>`.
+ * The type of a store's client on a host, which includes the internal commands and queries. Use it
+ * as in `HostClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -129,7 +142,8 @@ export type PublicQueries<Queries, Internal> = string extends Internal
     : Omit<Queries, Internal & PropertyKey>
 
 /**
- * Any client of a definition, without the internal commands and queries: `ClientOf<typeof orders>`.
+ * The type that fits every client of a store, whether remote or on a host. It omits the internal
+ * commands and queries. Use it as in `ClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -152,7 +166,7 @@ export type RemoteClientOf<Definition extends StoreDefinition> = ClientOf<Defini
  * The implementations of a definition's tasks, which may be asynchronous.
  *
  * @typeParam Definition - the type of a result of `defineStore`
- * @typeParam Context - `this` in a task
+ * @typeParam Context - the type of `this` in a task function
  */
 export type TaskFunctions<Definition extends StoreDefinition, Context> =
   Definition extends StoreDefinition<Unchecked, Unchecked, unknown, infer Tasks>
@@ -165,7 +179,8 @@ export type TaskFunctions<Definition extends StoreDefinition, Context> =
     : never
 
 /**
- * Like any function that is declared `void`, such a task may return a value.
+ * The return type of a task function. If the task is declared to return `void`, its function may
+ * return any value, as TypeScript allows for other `void` function types.
  *
  * @internal
  */

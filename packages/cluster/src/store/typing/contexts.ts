@@ -1,4 +1,5 @@
-// The types of `this` in commands, queries and migrations, for stores with `initial` and with `perKey`.
+// The types of `this` in commands, queries and migrations, for stores with `initial` and with
+// `perKey`.
 import type { ShardId } from '@quorate/core'
 import type { CommandContext, QueryContext } from '../definition.ts'
 import type {
@@ -15,7 +16,7 @@ import type { Unchecked } from './values.ts'
 export interface TaskError {
   /** The class of the error, such as `TypeError`. */
   readonly name: string
-  /** What went wrong. */
+  /** The error's message. */
   readonly message: string
   /** The `code` of the error, if it has one. */
   readonly code?: string
@@ -26,22 +27,29 @@ export interface TaskError {
 /**
  * Options of `this.task`.
  *
- * @typeParam Done - the name of the command for the result
- * @typeParam Failed - the name of the command for the error
+ * @typeParam Done - the name of the command that receives the task's result
+ * @typeParam Failed - the name of the command that receives the task's error
  */
 export interface TaskOptions<Done = string, Failed = string> {
-  /** The command that runs once after success, as `(state, result, ...args)`. */
+  /**
+   * The command that runs once when the task has succeeded. It is called with
+   * `(state, result, ...args)`, where `args` are the task's arguments.
+   */
   readonly done?: Done | undefined
-  /** The command that runs once after the last attempt has failed, as `(state, error, ...args)`. */
+  /**
+   * The command that runs once when the task's last attempt has failed. It is called with
+   * `(state, error, ...args)`, where `args` are the task's arguments.
+   */
   readonly failed?: Failed | undefined
   /**
-   * The id for `this.cancel`. The task replaces a timer or task with the same id.
+   * The task's id, which you can pass to `this.cancel`. The task replaces any timer or task with
+   * the same id.
    *
    * @defaultValue The task's idempotency key.
    */
   readonly id?: string | undefined
   /**
-   * How often the task is tried before it fails, or `Infinity`.
+   * The maximum number of attempts before the task fails. Pass `Infinity` to retry forever.
    *
    * @defaultValue `10`
    */
@@ -62,9 +70,11 @@ export interface TaskOptions<Done = string, Failed = string> {
  */
 export interface TaskStarter<Commands = Unchecked, Tasks = Unchecked> {
   /**
-   * Starts an asynchronous function of the host once this command is committed, and returns the task's id.
+   * Starts a task, and returns its id. A host runs the task's asynchronous function after this
+   * command has been committed.
    *
-   * The function runs at least once. Its outcome is applied exactly once, by `done` or `failed`.
+   * The function runs at least once. Its result or final error is applied exactly once, by the
+   * command that `options.done` or `options.failed` names.
    */
   task<
     Name extends keyof Declared<Tasks>,
@@ -97,7 +107,10 @@ export interface ShardQueryContext extends QueryContext {
  */
 export interface ShardCommandContext<Tasks = Unchecked>
   extends CommandContext, ShardQueryContext, TaskStarter<UncheckedFunctions, Tasks> {
-  /** The string that the caller passed to `key()`, if any. The host has checked that it belongs to this shard. */
+  /**
+   * The string that the caller passed to `key()`, if any. The host has checked that the key belongs
+   * to this shard.
+   */
   readonly key: string | undefined
 }
 
@@ -105,7 +118,10 @@ export interface ShardCommandContext<Tasks = Unchecked>
 export interface KeyQueryContext extends ShardQueryContext {
   /** The key of the record. */
   readonly key: string
-  /** Whether the record was stored before this call. If not, the state is a copy of `perKey`. */
+  /**
+   * Whether the record existed before this call. If it did not, the function's state is a copy of
+   * the initial value in `perKey`.
+   */
   readonly exists: boolean
 }
 
@@ -117,12 +133,12 @@ export interface KeyQueryContext extends ShardQueryContext {
 export interface KeyMigrationContext<Commands = Unchecked> {
   /** The key of the record. */
   readonly key: string
-  /** The time that a majority of the hosts agree on, in milliseconds since 1970. */
+  /** Returns the time that a majority of the hosts agree on, in milliseconds since 1970. */
   now(): number
   /**
-   * Sets a durable timer that runs a command on this key once, at the earliest after `delayMs`.
+   * Sets a durable timer that runs a command on this key once, no earlier than `delayMs` from now.
    *
-   * It replaces the key's timer with the same `id`.
+   * The new timer replaces any timer of this key with the same `id`.
    */
   schedule<Name extends keyof Commands>(
     id: string,
@@ -132,14 +148,17 @@ export interface KeyMigrationContext<Commands = Unchecked> {
   ): void
   /** Deletes a timer or task of this key, and returns whether it existed. */
   cancel(id: string): boolean
-  /** Deletes the record and its timers when the function ends. Its tasks still run. */
+  /**
+   * Deletes the record and its timers when the calling function ends. The record's tasks still run.
+   */
   delete(): void
 }
 
 /**
  * `this` in a command of a store with `perKey`.
  *
- * Without type arguments it accepts every name, for functions outside the definition.
+ * Without type arguments, this type accepts any command or task name. Use it that way in helper
+ * functions outside the definition.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Tasks - the signatures that `taskTypes` declares

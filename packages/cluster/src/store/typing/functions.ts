@@ -2,7 +2,7 @@
 import type { AsJson, Mistake, QueryResult, Unchecked } from './values.ts'
 
 /**
- * Functions of which only the names are known.
+ * An object of functions whose names are known, but whose parameters and results are not checked.
  *
  * @internal
  */
@@ -12,10 +12,11 @@ export type UncheckedFunctions<Names extends PropertyKey = string> = Record<
 >
 
 /**
- * The inferred functions, or else their names.
+ * The functions that the compiler has inferred. If inference has failed, this type falls back to
+ * unchecked functions with the given names.
  *
- * The compiler infers no functions from a definition with an error. Without this fallback, one
- * mistake would also be reported at every call of the store.
+ * Inference fails if a definition has a type error. Without this fallback, a single error in the
+ * definition would also be reported at every call of the store.
  *
  * @internal
  */
@@ -24,7 +25,7 @@ export type Inferred<Functions, Names extends PropertyKey> = string extends keyo
   : Functions
 
 /**
- * The parameters of a command or query after the state.
+ * The parameters of a command or query, without the first parameter, which is the state.
  *
  * @internal
  */
@@ -42,7 +43,11 @@ type SchemaType<Schema, Side extends 'input' | 'output'> = Schema extends {
     : Unchecked
   : Unchecked
 
-/** A caller passes the input of a schema, which differs from the parameter if the schema converts it. */
+/**
+ * The type that a caller passes for one parameter. `Input` is the input type of the parameter's
+ * schema. If the schema converts its input, as from a string to a `Date`, the caller passes `Input`
+ * instead of `Parameter`.
+ */
 type CallerArgument<Parameter, Input> = unknown extends Input
   ? [Parameter] extends [AsJson<Parameter>]
     ? Parameter
@@ -77,7 +82,8 @@ type SignatureRule<Args, Result> = [Args] extends [AsJson<Args>]
   : Mistake<'the arguments must be JSON, without Date, Map, Set, bigint or methods'>
 
 /**
- * A {@link Mistake} for each function that is asynchronous, or takes or returns other values than JSON.
+ * Maps each function to a {@link Mistake} if it is asynchronous, or if its arguments or result are
+ * not JSON.
  *
  * @internal
  */
@@ -94,7 +100,10 @@ type Outputs<List extends readonly unknown[]> = {
   -readonly [At in keyof List]: SchemaType<List[At], 'output'>
 }
 
-/** A schema list of unknown length cannot be checked at compile time, and is left to the host. */
+/**
+ * Checks that the outputs of a list of schemas fit the parameters of a function. A list of unknown
+ * length cannot be checked at compile time, so it is accepted.
+ */
 type SchemaRule<Fn, List> = List extends readonly unknown[]
   ? number extends List['length']
     ? unknown
@@ -104,7 +113,7 @@ type SchemaRule<Fn, List> = List extends readonly unknown[]
   : unknown
 
 /**
- * A {@link Mistake} for each list of schemas that does not fit its function.
+ * Maps each list of schemas to a {@link Mistake} if the list does not fit its function.
  *
  * @internal
  */
@@ -117,7 +126,8 @@ export type SchemaRules<Functions, Schemas> = string extends keyof Schemas
     }
 
 /**
- * The declared tasks, or any task if the definition declares none.
+ * The tasks that the definition declares. If it declares none, any task name and arguments are
+ * accepted.
  *
  * @internal
  */
@@ -131,7 +141,7 @@ export type Declared<Tasks> = unknown extends Tasks ? UncheckedFunctions : Tasks
 export type TaskArguments<Task> = Task extends (...args: infer Args) => unknown ? Args : never
 
 /**
- * What the `done` command of a declared task receives.
+ * The result of a declared task, which its `done` command receives.
  *
  * @internal
  */
@@ -140,7 +150,7 @@ export type TaskResult<Task> = Task extends (...args: never) => infer Result
   : never
 
 /**
- * A {@link Mistake} if a task takes or returns other values than JSON.
+ * Resolves to a {@link Mistake} if the arguments or result of any task are not JSON.
  *
  * @internal
  */
@@ -153,7 +163,8 @@ export type TaskRules<Tasks> = {
   : unknown
 
 /**
- * `Name`, if that command can be called with `Args`.
+ * Resolves to `Name` if the command of that name can be called with `Args`, and otherwise to a
+ * {@link Mistake}.
  *
  * @internal
  */

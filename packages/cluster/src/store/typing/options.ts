@@ -1,6 +1,8 @@
-// The parameter and result of `defineStore`, for both forms of a store.
+// The parameter and result types of `defineStore`. A store has one of two forms: one state per
+// shard (the option `initial`), or one record per key (the option `perKey`).
 //
-// One signature serves both forms. With overloads, every mistake would be reported as "No overload matches this call".
+// One signature serves both forms. With overloads, every mistake would be reported as "No overload
+// matches this call".
 import type {
   ArgumentSchema,
   DefineStoreOptions,
@@ -27,7 +29,9 @@ import type { TaskTypes } from './task-types.ts'
 import type { AsJson, Mistake } from './values.ts'
 
 /**
- * Chooses by the form of a store. `PerKey` is `unknown` without the option, and `any` counts as given.
+ * Resolves to `Then` for a store with `perKey`, and to `Else` for a store with `initial`. `PerKey`
+ * is the type of the option `perKey`, and is `unknown` if that option is omitted. The test
+ * `0 extends 1 & PerKey` detects `any`, which selects `Then`.
  *
  * @internal
  */
@@ -40,14 +44,17 @@ export type IfPerKey<PerKey, Then, Else = unknown> = unknown extends PerKey
     : Then
 
 /**
- * The empty tuple makes the compiler infer each list as a tuple.
+ * The argument schemas of a store, by function name. The union with `readonly []` makes the
+ * compiler infer each list as a tuple instead of an array.
  *
  * @internal
  */
 export type SchemaLists = Readonly<Record<string, readonly [] | readonly ArgumentSchema[]>>
 
 /**
- * Demands nothing. The compiler infers `Name` from the branch that is never taken, before it looks at any function.
+ * Lets the compiler infer the names of an object's functions before it checks the functions
+ * themselves. This type always resolves to `unknown`, so it adds no constraint. The `Record` branch
+ * is never taken, but the compiler still uses it to infer `Name`.
  *
  * @internal
  */
@@ -55,13 +62,18 @@ export type InferNames<Name extends PropertyKey> = [Name] extends [unknown]
   ? unknown
   : Record<Name, unknown>
 
-// `commands` has two `ThisType`s, and the compiler takes the first that it can resolve. To infer `Commands`, it evaluates
-// what each command returns. If that reads a `this` which depends on `Commands`, inference ends with nothing. So the exact
-// context is inside a conditional type, which resolves only after inference. Until then the second context applies,
-// which knows the names of the commands, but not their parameters.
+// Why `commands` in `StoreDeclaration` has two `ThisType`s:
+//
+// To infer `Commands`, the compiler evaluates the return type of each command. If a return value
+// uses `this`, and the type of `this` depends on `Commands`, the inference is circular and fails.
+//
+// The compiler uses the first `ThisType` that it can resolve. The first `ThisType` is the exact
+// type, which depends on `Commands`. It is wrapped in a conditional type, so it resolves only after
+// inference. During inference, the second `ThisType` applies. It knows the names of the commands
+// but not their parameters, so it does not depend on `Commands`.
 
 /**
- * The options of `defineStore`: those of {@link DefineStoreOptions}, and the following.
+ * The options of `defineStore`. They extend {@link DefineStoreOptions}.
  *
  * The compiler infers all type parameters.
  */
@@ -92,7 +104,8 @@ export interface StoreDeclaration<
   /**
    * Synchronous functions that change the state in place. If a command throws, it changes nothing.
    *
-   * Arguments and results must be JSON. `this` is a {@link KeyCommandContext} with `perKey`, and a {@link ShardCommandContext} with `initial`.
+   * Arguments and results must be JSON. `this` is a {@link KeyCommandContext} with `perKey`, and a
+   * {@link ShardCommandContext} with `initial`.
    *
    * @displayType `{ [name: string]: (state: State, ...args) => result }`
    */
@@ -110,7 +123,8 @@ export interface StoreDeclaration<
   /**
    * Synchronous functions that read the state.
    *
-   * `this` is a {@link KeyQueryContext} with `perKey`, and a {@link ShardQueryContext} with `initial`.
+   * `this` is a {@link KeyQueryContext} with `perKey`, and a {@link ShardQueryContext} with
+   * `initial`.
    *
    * @displayType `{ [name: string]: (state: State, ...args) => result }`
    */
@@ -121,13 +135,15 @@ export interface StoreDeclaration<
         ThisType<IfPerKey<PerKey, KeyQueryContext, ShardQueryContext>>)
     | undefined
   /**
-   * The names of the commands and queries that only timers, tasks and hosts may call. Remote clients are refused.
+   * The names of the commands and queries that only timers, tasks and hosts may call. Remote
+   * clients are refused.
    *
    * @displayType `string[]`
    */
   readonly internal?: readonly Internal[] | undefined
   /**
-   * The result of `taskTypes`, by which the compiler checks tasks. Their implementations go to `withTasks`.
+   * The signatures of the store's tasks, as returned by `taskTypes`. The compiler uses them to
+   * check tasks. Pass the implementations to `withTasks`.
    *
    * @displayType `TaskTypes`
    */
@@ -147,8 +163,10 @@ export interface StoreDeclaration<
         >)
     | undefined
   /**
-   * For each version from 2 to `version`, a function that changes the previous version's state in
-   * place, or `null` if the state stays as it is. With `perKey`, it runs for each record, and `this` is a {@link KeyMigrationContext}.
+   * The migrations, by version. Each version from 2 to `version` needs an entry: a function that
+   * changes the previous version's state in place, or `null` if the state needs no change.
+   *
+   * With `perKey`, a migration runs for each record, and `this` is a {@link KeyMigrationContext}.
    *
    * @displayType `{ [version: number]: Migration | null }`
    */
@@ -157,7 +175,8 @@ export interface StoreDeclaration<
         IfPerKey<PerKey, ThisType<KeyMigrationContext<Inferred<Commands, CommandName>>>>)
     | undefined
   /**
-   * Whether new top-level fields get their defaults before or after the migrations run.
+   * Whether top-level fields that are missing from a stored state get their initial values before
+   * or after the migrations run.
    *
    * Set it to `'after'`, so that a migration sees the state exactly as it was stored.
    *
@@ -165,17 +184,22 @@ export interface StoreDeclaration<
    */
   readonly migrationDefaults?: 'before' | 'after' | undefined
   /**
-   * With `perKey`, how many of a host's records may fail a trial of the migration before the deployment stops.
+   * The maximum number of records on one host for which a migration may throw. Requires `perKey`.
    *
-   * Set it to `0`, so that no record becomes unusable.
+   * Each host first tries the migration on copies of its records. If more records than this fail,
+   * the deployment stops.
+   *
+   * Set it to `0` to stop at any failure, because a record whose migration fails cannot be called.
    *
    * @defaultValue Half of the records.
    */
   readonly migrationFailuresMax?: number | undefined
   /**
-   * How long the store keeps the response for an idempotency key, in milliseconds: from one minute to 30 days.
+   * How long the store keeps the response for an idempotency key, in milliseconds: from one minute
+   * to 30 days.
    *
-   * It must outlast every retry, including those of tasks. A change needs no new `version`, and applies only to later calls.
+   * The window must be longer than the time in which a call can be retried, including retries by
+   * tasks. Changing it needs no new `version`, and affects only later calls.
    *
    * @defaultValue 86,400,000 (24 hours)
    */
@@ -183,7 +207,7 @@ export interface StoreDeclaration<
 }
 
 /**
- * Infers `PerKey`, and requires exactly one of `initial` and `perKey`.
+ * Lets the compiler infer `PerKey`, and requires exactly one of the options `initial` and `perKey`.
  *
  * @internal
  */

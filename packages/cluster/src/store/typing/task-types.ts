@@ -1,4 +1,5 @@
-// Declares the tasks of a store to the compiler, so that the definition need not import their implementations.
+// Declares the tasks of a store to the compiler, so that the definition need not import their
+// implementations.
 
 /**
  * The result of {@link taskTypes}.
@@ -6,7 +7,7 @@
  * @typeParam Tasks - the signatures of the tasks, by name
  */
 export interface TaskTypes<Tasks> {
-  /** Exists only for the compiler. */
+  /** Carries the type `Tasks` for the compiler. The property does not exist at run time. */
   readonly '~tasks'?: Tasks
 }
 

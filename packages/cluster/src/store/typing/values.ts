@@ -1,7 +1,10 @@
-// Compile-time rules for the values of a store: they must be JSON, and queries must not change them.
+// Compile-time rules for the values of a store: they must be JSON, and queries must not change
+// them.
 
 /**
- * No value has this type, so the compiler reports a mismatch and prints `Message`.
+ * Produces a readable compile error. Where a type rule finds a mistake in a definition, it requires
+ * a value of this type. The actual value does not match, so the compiler reports an error that
+ * includes `Message`.
  *
  * @internal
  */
@@ -21,10 +24,13 @@ export type Unchecked = any
 type Primitive = string | number | boolean | null | undefined | void
 
 /**
- * `Value`, with a {@link Mistake} in place of each part that JSON cannot restore.
+ * `Value`, with a {@link Mistake} in place of each part that does not survive a JSON round trip.
  *
- * A fixed `Json` union would refuse interfaces, which have no index signature. Arrays have their own
- * case here and below: the compiler maps them eagerly, which never ends for a recursive type.
+ * A plain recursive `Json` union would not work, because it rejects interfaces, which have no index
+ * signature.
+ *
+ * Arrays have a branch of their own here, in `QueryState` and in `QueryResult`. The compiler
+ * evaluates a mapped type over an array eagerly, which would never terminate for a recursive type.
  *
  * @internal
  */
@@ -45,7 +51,7 @@ export type AsJson<Value> = unknown extends Value
 type Mutation = Mistake<'a query must not change the state: copy the array first, as in [...array]'>
 
 /**
- * An array of the state in a query.
+ * An array in the state, as a query sees it. Calling a mutating method is a compile error.
  *
  * Unlike `readonly Item[]`, it can be passed to a function that is declared with `Item[]`.
  *
@@ -81,7 +87,9 @@ export type QueryState<Value> = unknown extends Value
       : { readonly [Field in keyof Value]: QueryState<Value[Field]> }
 
 /**
- * Undoes {@link QueryState} in a result, which is the caller's own copy. It stops at a tuple in a tuple, which may be recursive.
+ * Removes the read-only restrictions of {@link QueryState} from a query's result, because the
+ * caller gets its own copy. A tuple inside another tuple is left unchanged, because its type may be
+ * recursive.
  *
  * @internal
  */
