@@ -1,11 +1,14 @@
-// Batches several frames into one WebSocket message. Each frame is prefixed with its length as a varint. Peer messages start
-// with a kind byte before the batch; client messages have no kind byte.
+// Packs several frames into one WebSocket message. A frame here is a byte array passed to `send`,
+// not a WebSocket frame. Each frame is prefixed with its length as a varint.
+//
+// In a message between hosts, the batch follows one byte that gives the message type. On a client
+// connection, the message consists of the batch alone.
 import { QuorateError } from '@quorate/core'
 
 /** Maximum number of frames in one message. Further frames go into the next message. */
 export const BATCH_FRAMES_MAX = 65_536
 
-/** Bytes that a frame takes in a batch. */
+/** Returns the size of a frame in a batch, including its length prefix. */
 export function framedBytes(length: number): number {
   return length + lengthBytes(length)
 }
@@ -33,7 +36,8 @@ export function writeFrame(target: Uint8Array, start: number, frame: Uint8Array)
 /**
  * Returns the frames between `start` and `end` as views into `data`.
  *
- * @throws QuorateError `MALFORMED` if the frames do not fill the range exactly, or a frame exceeds `frameBytesMax`
+ * @throws QuorateError `MALFORMED` if the frames do not fill the range exactly, or a frame exceeds
+ *   `frameBytesMax`
  */
 export function readFrames(
   data: Uint8Array,
@@ -57,7 +61,8 @@ export function readFrames(
     if (length > end - at) throw malformed(`${length} bytes expected, ${end - at} left`)
     if (length > frameBytesMax) throw malformed(`a frame of ${length} bytes, over the limit`)
     if (frames.length === BATCH_FRAMES_MAX) throw malformed('too many frames in one message')
-    // Return a plain Uint8Array, because `slice` on a Buffer returns a view where callers expect a copy.
+    // Create a plain Uint8Array even if `data` is a Buffer. Callers expect `slice` to return a
+    // copy, but a Buffer's `slice` returns a view.
     frames.push(new Uint8Array(data.buffer, data.byteOffset + at, length))
     at += length
   }

@@ -1,4 +1,4 @@
-// Authenticates the clients of a listener by fixed tokens.
+// Authenticates the clients of a listener against a fixed set of bearer tokens.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { QuorateError } from '@quorate/core'
@@ -7,14 +7,19 @@ import { AUTHORIZATION_PROTOCOL } from '@quorate/core/internal'
 const TOKEN = /^[!-~]{16,}$/
 
 /**
- * An `authenticate` function for {@link webSocketListener} that accepts the header `Authorization: Bearer TOKEN`.
+ * Creates an `authenticate` function for {@link webSocketListener} that accepts the header
+ * `Authorization: Bearer TOKEN`.
  *
- * The command line sends this header with `QUORATE_TOKEN` or `--token-file`, and `connectStore` with `token`. Browsers and
- * edge runtimes cannot set headers, and send the token as a WebSocket subprotocol. Other clients get status 401. Without TLS,
- * anyone who can read the traffic learns the token.
+ * The command-line tool sends this header if it is given `QUORATE_TOKEN` or `--token-file`.
+ * `connectStore` sends it if it is given the `token` option. Browsers and edge runtimes cannot set
+ * headers, so they send the token as a WebSocket subprotocol, which is accepted too.
  *
- * @param tokens The token of each identity: at least 16 printable ASCII characters, such as the output of
- *   `openssl rand -hex 32`. Surrounding whitespace is ignored. Policies read the identity as `connection.identity`.
+ * A client without a valid token gets status 401. Without TLS, anyone who can read the traffic
+ * learns the token.
+ *
+ * @param tokens Maps each identity to its token. A token must have at least 16 printable ASCII
+ *   characters, such as the output of `openssl rand -hex 32`. Surrounding whitespace is ignored.
+ *   Access policies can read the identity as `connection.identity`.
  * @throws `INVALID_OPTIONS` if a token is missing or too short, or two identities share one.
  *
  * @example
@@ -44,7 +49,8 @@ export function bearerTokens(
     throw invalid('each identity must have its own token')
   return ({ headers }) => {
     const hex = headers['sec-websocket-protocol']?.split(AUTHORIZATION_PROTOCOL)[1]
-    // A browser may add a header of its own, such as the password of a proxy.
+    // Take the first bearer token from either the header or the subprotocol. A browser may send an
+    // unrelated `Authorization` header, such as a proxy's password, along with the subprotocol.
     const offered = [headers.authorization, hex && Buffer.from(hex, 'hex').toString('latin1')]
     const [token = ''] = offered.flatMap((each) => /^Bearer +(\S+)$/i.exec(each ?? '')?.[1] ?? [])
     const given = digestOf(token)
@@ -52,7 +58,10 @@ export function bearerTokens(
   }
 }
 
-/** Digests have equal lengths, so the comparison reveals nothing about a token. */
+/**
+ * Hashes a token for comparison. All digests have the same length, so they can be compared in
+ * constant time, which reveals neither a token's content nor its length.
+ */
 function digestOf(token: string): Buffer {
   return createHash('sha256').update(token).digest()
 }

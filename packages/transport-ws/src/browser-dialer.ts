@@ -1,4 +1,5 @@
-// Connects to hosts over the WebSocket of the platform: browsers, Deno, Bun, and Node from 22.
+// Connects a client to hosts with the platform's native WebSocket. It works in browsers, Deno, Bun,
+// and Node 22 or later.
 import {
   abortError,
   defaultLimits,
@@ -54,7 +55,10 @@ export interface WebSocketDialerOptions {
 
 const OPTIONS = ['frameBytesMax', 'queueBytesMax', 'timeoutMs', 'protocols', 'clock']
 
-/** The part of the platform's WebSocket that is used, without the DOM's types. */
+/**
+ * The members of the native WebSocket that this file uses. Declaring them here avoids a dependency
+ * on the DOM typings.
+ */
 interface PlatformSocket {
   binaryType: string
   /** Absent in Cloudflare Workers. */
@@ -67,7 +71,10 @@ interface PlatformSocket {
   close(code?: number, reason?: string): void
 }
 
-/** Polling interval for `bufferedAmount`. Browsers have no event that signals a drained send buffer. */
+/**
+ * Polling interval for `bufferedAmount`. Polling is needed because browsers emit no event when the
+ * send buffer drains.
+ */
 const ROOM_CHECK_MS = 10
 
 /**
@@ -75,8 +82,8 @@ const ROOM_CHECK_MS = 10
  *
  * The listener's `origins` must include the page's origin.
  *
- * @throws `INVALID_OPTIONS` if an option is invalid, unknown or only for Node, such as `tls` or
- *   `headers`.
+ * @throws `INVALID_OPTIONS` if an option is invalid or unknown. Options that exist only in Node,
+ *   such as `tls` and `headers`, count as unknown.
  *
  * @example
  * ```ts
@@ -140,8 +147,13 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       return connection
     },
   }
-  // Browsers get no token dialers: this dialer cannot distinguish a refusal from an outage, and a browser's token usually
-  // belongs to an end user, so proxies must not log it.
+  // Outside browsers, register variants of this dialer for clients that have a token. Such a client
+  // first dials without the token. If that fails, it retries with the token in the upgrade request,
+  // as a subprotocol.
+  //
+  // Browsers do not get this fallback. The native WebSocket cannot tell a refusal from an outage,
+  // so any outage would put the token into a request header, where proxies may log it. That is
+  // unacceptable in a browser, where the token usually belongs to an end user.
   const isBrowser = Reflect.get(globalThis, 'location') !== undefined
   if (options.protocols === undefined && !isBrowser)
     tokenDialers().set(dialer, (authorization) => ({
@@ -165,7 +177,8 @@ function connect(address: string, protocols: readonly string[] = []): PlatformSo
     return socket
   } catch (cause) {
     const message = `not the address of a host: ${shownAddress(address)}`
-    // The cause quotes the full address, so omit it if the address had to be redacted.
+    // The original error quotes the full address. Do not attach it as the cause if `shownAddress`
+    // has redacted part of the address, such as a password.
     throw new QuorateError(
       'INVALID_ARGUMENT',
       message,
@@ -199,16 +212,18 @@ function platformConnection(
         else queueMicrotask(written)
       },
       close: (code, reason) => socket.close(code, shortReason(reason)),
-      // A browser's function throws if it is called as a method of another object.
+      // Wrap `queueMicrotask`, because browsers throw if it is called as a method of another
+      // object.
       defer: (callback) => queueMicrotask(callback),
     },
     limits,
   )
-  // `onclose`, which follows, reports the error; without a listener some platforms throw.
+  // Ignore errors, because a close event always follows and `onclose` reports the failure. The
+  // handler is still needed, because some platforms throw if there is none.
   socket.onerror = () => {}
   socket.onmessage = ({ data }) => {
-    // With `binaryType` set to 'arraybuffer', the data is a string or an ArrayBuffer. Test for the string, because the
-    // ArrayBuffer may come from another realm.
+    // With `binaryType` set to 'arraybuffer', the data is a string or an ArrayBuffer. Test for a
+    // string, because `instanceof ArrayBuffer` is false for a buffer from another JavaScript realm.
     const isText = typeof data === 'string'
     const fault = isText
       ? 'a text message'
@@ -220,7 +235,10 @@ function platformConnection(
   return connection
 }
 
-/** The reason in a close frame is limited to 123 bytes. Restricting it to ASCII makes each character one byte. */
+/**
+ * Shortens a reason to the 123 bytes that fit in a WebSocket close frame. Characters outside
+ * printable ASCII are replaced first, so that each character takes one byte.
+ */
 function shortReason(reason: string): string {
   return reason.replace(/[^\x20-\x7e]/g, '?').slice(0, 123)
 }

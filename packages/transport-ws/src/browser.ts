@@ -1,6 +1,6 @@
-// The public exports for browsers: only the dialer, over the platform's own WebSocket.
+// The public exports for browsers. They contain only the dialer, which uses the native WebSocket.
 /**
- * Connects a page to hosts over WebSocket.
+ * Connects a web page to hosts over WebSocket.
  *
  * @packageDocumentation
  */

@@ -1,5 +1,8 @@
-// An established connection to a peer. It batches the frames sent in one event loop turn, keeps bulk frames from delaying
-// the fast lane, and detects an unresponsive peer.
+// An established connection to a peer. It batches the frames sent in one event loop turn, and
+// detects an unresponsive peer.
+//
+// Frames travel in two lanes: `fast` for consensus messages and calls, and `bulk` for snapshots.
+// Only one bulk frame is in flight at a time, so that a snapshot cannot hold up the fast lane.
 import type { Socket } from 'node:net'
 import {
   isQuorateError,
@@ -19,21 +22,22 @@ import { TAG_BYTES } from './secret.ts'
 import { SendQueue } from './send-queue.ts'
 import { kind, SEALED } from './wire.ts'
 
-/** No more is written to the socket while it buffers this many bytes. */
+/** Queued frames are not written while the socket has at least this many bytes buffered. */
 const SOCKET_BYTES_MAX = 1_048_576
 /**
- * A peer sends a bulk frame only after the previous one was confirmed, so there are never this many
- * pending confirmations.
+ * Maximum number of bulk frame acknowledgements that may be waiting to be written. A correct peer
+ * waits for each acknowledgement before it sends its next bulk frame, so it never reaches this
+ * limit.
  */
 const CONFIRMATIONS_MAX = 8
-/** Messages up to this size share buffers. */
+/** Outgoing messages up to this size are allocated from the channel's buffer pool. */
 const POOLED_BYTES_MAX = 4_096
 
-/** The callbacks of a channel. */
+/** The limits, metrics and callbacks that the transport provides to a channel. */
 export interface ChannelOwner {
   readonly limits: Limits
   readonly meters: Pick<Meters, 'sentBytes' | 'receivedBytes'>
-  /** Schedules {@link Channel.flush} for the end of this turn. */
+  /** Schedules a call of {@link Channel.flush} for the end of the current event loop turn. */
   schedule(channel: Channel): void
   onFrame(channel: Channel, frame: Uint8Array): void
   /** Called once, when the channel has ended. */
@@ -71,7 +75,8 @@ export class Channel {
     this.#sender = new PacedSender(ws)
     this.#owner = owner
     const { sendQueueBytesMax } = owner.limits
-    // Accept an oversized frame while the queue is at most half full, because the queue of a busy link is never empty.
+    // While the queue is at most half full, let it accept a frame that exceeds its size limit. If
+    // such a frame needed an empty queue, a busy connection might never send it.
     this.#queue = new SendQueue(sendQueueBytesMax, messageMemory(), sendQueueBytesMax / 2)
     this.#tagBytes = peer.seals === undefined ? 0 : TAG_BYTES
     ws.on('message', this.#onMessage)
@@ -95,7 +100,7 @@ export class Channel {
     return 'queued'
   }
 
-  /** Writes queued messages to the socket, as far as it accepts them. */
+  /** Writes queued frames to the socket, until the socket has `SOCKET_BYTES_MAX` bytes buffered. */
   flush(): void {
     this.#scheduled = false
     const { bufferedAmount } = this.#ws
@@ -114,17 +119,20 @@ export class Channel {
     if (fault !== undefined) this.abort(fault)
   }
 
-  /** Sends a ping at once; without an answer, the next check ends the connection. */
+  /**
+   * Tests a connection that may be dead. Sends a ping immediately, and makes the next liveness
+   * check close the connection unless some data has arrived by then.
+   */
   doubt(): void {
     this.#liveness.doubt()
   }
 
-  /** Sends a ping, whose answer adds to {@link Channel.bytesRead}. */
+  /** Sends a ping. The caller can detect the pong by an increase in {@link Channel.bytesRead}. */
   ping(): void {
     this.#liveness.ping()
   }
 
-  /** Sends queued messages as far as possible, then closes the connection. */
+  /** Writes as many queued frames as the socket has room for, then closes the connection. */
   close(code: number, reason: string): void {
     if (this.#ended) return
     this.flush()
@@ -223,8 +231,9 @@ export class Channel {
 }
 
 /**
- * Returns an allocator for outgoing messages. It avoids Node's shared buffer pool, because a message that waits in the
- * socket would keep a whole page of unrelated data alive.
+ * Returns an allocator for outgoing messages. The allocator does not use Node's global buffer pool.
+ * A message from that pool shares a block of memory with unrelated data, and would keep the whole
+ * block from being freed while the message waits in the socket.
  */
 function messageMemory(): (bytes: number) => Uint8Array<ArrayBuffer> {
   const pool = new BytePool()

@@ -1,5 +1,6 @@
-// One end of a client connection, shared by the server, the Node client and the browser client. Frames sent during one
-// callback are batched, and the send queue is bounded.
+// One end of a connection between a client and a host. The host, the Node client and the browser
+// client all use this code. Frames sent before the current callback returns are batched into
+// WebSocket messages, and the send queue has a size limit.
 import {
   isQuorateError,
   type Connection,
@@ -9,12 +10,12 @@ import {
 import { readFrames } from './batch.ts'
 import { SendQueue } from './send-queue.ts'
 
-/** Frames are gathered into messages of about this many bytes. */
+/** Target size of a WebSocket message that batches several frames. */
 const MESSAGE_BYTES = 131_072
-/** No more is handed to the socket while it holds this many bytes. */
+/** Queued frames are not written while the socket has at least this many bytes buffered. */
 const SOCKET_BYTES_MAX = 1_048_576
 
-/** Bounds of one connection. */
+/** The size limits of one connection. */
 export interface ConnectionLimits {
   /** Maximum size of a received frame. */
   readonly frameBytesMax: number
@@ -22,27 +23,34 @@ export interface ConnectionLimits {
   readonly sentBytesMax?: number | undefined
   /** Maximum size of the send queue, in bytes. */
   readonly queueBytesMax: number
-  /** Whether the host is short of memory, so that senders should wait early. */
+  /**
+   * Returns whether the host is short of memory for outgoing messages. If so, `mustWait` makes
+   * senders wait once the queue holds `MESSAGE_BYTES`, instead of when the queue is full.
+   */
   readonly isTight?: (() => boolean) | undefined
 }
 
-/** The socket under a connection. */
+/** The WebSocket operations that a connection needs. Node and browsers each implement them. */
 export interface ClientSocket {
-  /** Bytes that the system has not accepted yet. */
+  /** Outgoing bytes that the operating system has not accepted yet. */
   readonly bufferedAmount: number
-  /** Bytes read from the network. A browser does not reveal them. */
+  /** Total bytes read from the network. Not available in browsers. */
   readonly receivedBytes?: number
   /**
-   * Sends one binary message. `written` runs when there may be room for more, and again later for as
-   * long as it returns true.
+   * Sends one binary message, and calls `written` when the socket may have room for more data. If
+   * `written` returns true, the connection is still waiting for room, so a socket that polls its
+   * buffer must call `written` again later.
    */
   send(message: Uint8Array<ArrayBuffer>, written: () => boolean): void
   close(code: number, reason: string): void
-  /** Runs `flush` when the current callback has ended. */
+  /** Runs `flush` as soon as the code that is currently running has returned. */
   defer(flush: () => void): void
 }
 
-/** A connection over a socket. Its owner passes the events of the socket to it. */
+/**
+ * A client connection over a {@link ClientSocket}. The code that creates the connection must
+ * forward the socket's events by calling `receive`, `receivePart` and `ended`.
+ */
 export class ClientConnection implements Connection {
   identity: string | undefined
   userName: string | undefined
@@ -63,7 +71,7 @@ export class ClientConnection implements Connection {
     this.#queue = new SendQueue(limits.queueBytesMax)
   }
 
-  /** Sets the callbacks. */
+  /** Sets the handlers that receive incoming frames and the close event. */
   attach(handlers: ConnectionHandlers): void {
     this.#handlers = handlers
   }
@@ -102,7 +110,10 @@ export class ClientConnection implements Connection {
     this.#socket.defer(() => this.ended(reason))
   }
 
-  /** Handles a message. Returns a reason if the connection must end. */
+  /**
+   * Delivers the frames of an incoming message to the handlers. If the message is malformed,
+   * returns the reason, and the caller must close the connection.
+   */
   receive(message: Uint8Array): string | undefined {
     if (this.#closing) return undefined
     try {
@@ -118,7 +129,7 @@ export class ClientConnection implements Connection {
     }
   }
 
-  /** Handles the arrival of a part of a message. */
+  /** Tells the handlers that part of a message has arrived. */
   receivePart(): void {
     if (!this.#closing) this.#handlers?.onPartialFrame?.()
   }
@@ -146,8 +157,8 @@ export class ClientConnection implements Connection {
   }
 
   /**
-   * Called when the socket may accept more data; schedules a flush of any queued frames. Returns true while frames are
-   * queued or the socket is still full.
+   * Called when the socket may accept more data. Schedules a flush if frames are queued. Returns
+   * true if frames are queued or the socket is still full, to ask for another call.
    */
   readonly #onRoom = (): boolean => {
     if (this.#closing) return false

@@ -1,4 +1,4 @@
-// Connects a program to hosts over WebSocket; the browser's counterpart is in browser-dialer.ts.
+// Connects a Node client to hosts over WebSocket. The version for browsers is browser-dialer.ts.
 import dns from 'node:dns'
 import type { IncomingMessage } from 'node:http'
 import type { LookupFunction, Socket } from 'node:net'
@@ -45,9 +45,10 @@ export interface WebSocketDialerOptions {
    */
   readonly queueBytesMax?: number | undefined
   /**
-   * Connection timeout in milliseconds, including the DNS lookup.
+   * Connection timeout, in milliseconds. If you set this option, the timeout includes the DNS
+   * lookup.
    *
-   * @defaultValue `5_000`, which on Node starts after the DNS lookup.
+   * @defaultValue `5_000`. On Node, this default timeout starts only after the DNS lookup.
    */
   readonly timeoutMs?: number | undefined
   /**
@@ -60,7 +61,10 @@ export interface WebSocketDialerOptions {
   readonly checkIntervalMs?: number | undefined
   /** TLS options for `wss://`. `ca` replaces Node's default CAs. Not available in browsers. */
   readonly tls?: SecureContextOptions | undefined
-  /** HTTP headers for the listener's `authenticate`. Not available in browsers. */
+  /**
+   * HTTP headers for the upgrade request, which the listener's `authenticate` function can read.
+   * Not available in browsers.
+   */
   readonly headers?: Readonly<Record<string, string>> | undefined
   /**
    * Source of time and timers.
@@ -112,20 +116,25 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
     queueBytesMax: positive('queueBytesMax', options.queueBytesMax, 8_388_608),
   }
   const lookUp = sharedLookups()
-  /** Addresses whose last dial used the short per-address timeout and has not opened. See {@link addressLimit}. */
+  /**
+   * URLs whose latest dial used Node's short default timeout for each IP address, and has not
+   * succeeded. The next dial of such a URL uses a longer timeout. See {@link addressLimit}.
+   */
   const hurried = new Set<string>()
   const dialer: ClientDialer = {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true)
         throw abortError(signal, `connecting to ${shownAddress(address)}`)
-      // The default timeout excludes the DNS lookup. The resolver has its own timeout, and by default needs five seconds to
-      // skip a name server that is down.
+      // The default timeout starts only after the DNS lookup, which has its own timeout. The
+      // resolver normally needs five seconds to skip a name server that is down, and that delay
+      // alone would use up the default timeout.
       const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
       const isPatient = hurried.delete(address)
       const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp, isPatient)
       answerPings(ws)
       if (!isPatient) hurried.add(address)
-      // Attach the handlers synchronously on 'open', because the first frame may follow immediately.
+      // Attach the handlers synchronously on 'open', because the first frame may follow
+      // immediately.
       return opened(ws, address, options.tls, { clock, timeoutMs, signal, lookup }, (socket) => {
         hurried.delete(address)
         const { connection, check } = nodeConnection(ws, socket, limits)
@@ -152,8 +161,9 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
 }
 
 /**
- * Shares one DNS lookup among concurrent dials of a name. Lookups cannot be cancelled and Node runs only a few at once, so
- * the lookups of abandoned dials would otherwise queue up until every dial times out.
+ * Returns a lookup function that shares one DNS lookup among concurrent dials of the same host
+ * name. Lookups cannot be cancelled, and Node runs only a few at a time. Without sharing, the
+ * lookups of abandoned dials would pile up until every new dial timed out.
  */
 function sharedLookups(): LookupFunction {
   const running = new Map<string, Parameters<LookupFunction>[2][]>()
@@ -165,12 +175,16 @@ function sharedLookups(): LookupFunction {
       running.delete(key)
       for (const each of waiting.splice(0)) each(...result)
     })
-    // Register the lookup only after the call, because `dns.lookup` may throw or call back synchronously.
+    // Add the lookup to `running` only after `dns.lookup` has returned. That call may throw or call
+    // back synchronously, which would leave an entry that is never removed.
     if (waiting.length > 0) running.set(key, waiting)
   }
 }
 
-/** Tracks the DNS lookup of one connection. Node starts it when it creates the socket, unless the host is an IP address. */
+/**
+ * Tracks whether the DNS lookup of one dial is in flight. Node starts the lookup when it creates
+ * the socket, and skips the lookup if the URL contains an IP address.
+ */
 class Lookup {
   isPending = false
   onAnswer: (() => void) | undefined
@@ -194,7 +208,7 @@ interface Wait {
   readonly clock: Clock
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
-  /** A lookup that does not count in `timeoutMs`. */
+  /** If set, the timeout starts only after this DNS lookup has finished. */
   readonly lookup: Lookup | undefined
 }
 
@@ -271,8 +285,8 @@ function connect(
     maxPayload: payloadBytesMax(frameBytesMax),
     maxFragments: FRAGMENTS_MAX,
     autoPong: false,
-    // Use a zero mask. Masking protects proxies from bytes chosen by untrusted web pages, which does not apply to a Node
-    // client.
+    // Use an all-zero WebSocket mask, which leaves the payload unchanged. Masking protects proxies
+    // from bytes chosen by untrusted web pages, and a Node client is not a web page.
     generateMask: (mask) => void mask.fill(0),
     lookup,
     ...addressLimit(isPatient),
@@ -283,7 +297,8 @@ function connect(
     return new WebSocket(address, options)
   } catch (cause) {
     const message = `not the address of a host: ${shownAddress(address)}`
-    // The cause quotes the full address, so omit it if the address had to be redacted.
+    // The original error quotes the full address. Do not attach it as the cause if `shownAddress`
+    // has redacted part of the address, such as a password.
     throw new QuorateError(
       'INVALID_ARGUMENT',
       message,

@@ -1,4 +1,5 @@
-// Accepts client connections over WebSocket, and limits the connections and memory that clients can use.
+// Accepts client connections over WebSocket, and limits the connections and memory that clients can
+// use.
 import type { IncomingMessage } from 'node:http'
 import type { TlsOptions } from 'node:tls'
 import {
@@ -40,7 +41,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
    */
   readonly origins?: readonly string[] | undefined
   /**
-   * Host names that browsers may connect to, in addition to IP addresses and `localhost`. `'*'` allows any name.
+   * Host names that browsers may connect to, in addition to IP addresses and `localhost`. `'*'`
+   * allows any name.
    *
    * @defaultValue `[]`
    */
@@ -49,9 +51,13 @@ export interface WebSocketListenerOptions extends ListenOptions {
    * Authenticates a client, for example by its certificate or headers.
    *
    * Return the `identity` of the connection, or `undefined` to refuse the client with status 401.
-   * To report an expiry, throw `UNAUTHORIZED` with `details: { reason: 'credential-expired' }`: a Node
-   * client then gets the message with its 401.
-   * A browser adds its cookies, cached password and certificate for every page of `origins`.
+   *
+   * To tell a client that its credentials have expired, throw an `UNAUTHORIZED` error with
+   * `details: { reason: 'credential-expired' }`. A Node client then receives the error's message
+   * along with status 401.
+   *
+   * A browser sends its cookies, cached password and client certificate automatically. Any page
+   * whose origin is in `origins` can therefore connect with those credentials.
    *
    * @defaultValue Every client is accepted, without an identity.
    */
@@ -59,13 +65,15 @@ export interface WebSocketListenerOptions extends ListenOptions {
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
   /**
-   * Maps an identity from `authenticate` to a user. Users share the listener's limits fairly.
+   * Maps an identity from `authenticate` to a user. The listener's connection and memory limits are
+   * shared fairly among users.
    *
    * @defaultValue `(identity) => identity`
    */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
   /**
-   * Serves `/readyz` for load balancers: status 200 if the function returns `true`, and otherwise 503, without a body.
+   * Enables the `/readyz` route for load balancers. The route responds with status 200 if this
+   * function returns `true`, and with 503 if it does not. The response has no body.
    *
    * Must not be combined with `server`.
    *
@@ -101,8 +109,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
    *
    * Above this limit, the slowest client is disconnected.
    *
-   * @defaultValue Send queues count towards the host's response budget, and incoming messages may
-   *   take `268_435_456` bytes (256 MiB).
+   * @defaultValue Incoming messages are limited to `268_435_456` bytes (256 MiB). Send queues count
+   *   towards the host's own memory limit for responses.
    */
   readonly waitingBytesMax?: number | undefined
   /**
@@ -171,7 +179,10 @@ const OPTIONS = [
 
 class WsListener implements WebSocketListener {
   readonly #options: WebSocketListenerOptions
-  /** A copy, since a caller may change its object and pass it to `reload`. */
+  /**
+   * The TLS options given at startup, with which `reload` compares new options. This is a copy,
+   * because the caller may modify its object and then pass that object to `reload`.
+   */
   readonly #firstTls: TlsOptions
   readonly #sockets = new Sockets()
   readonly #connections = new Set<NodeConnection>()
@@ -230,7 +241,8 @@ class WsListener implements WebSocketListener {
         1_000,
       ),
       handshakeTimeoutMs: positive('handshakeTimeoutMs', options.handshakeTimeoutMs, 5_000),
-      // Wrap a single string in an array. Otherwise `includes` would match any substring of it.
+      // A JavaScript caller may pass a single string, so wrap it in an array. On a string,
+      // `includes` would match any substring.
       origins: [options.origins ?? []].flat(),
       hosts: [options.hosts ?? []]
         .flat()
@@ -286,7 +298,8 @@ class WsListener implements WebSocketListener {
       this.#options.waitingBytesMax === undefined ? (context.responses ?? incoming) : incoming
     const limits = {
       frameBytesMax,
-      // The host sizes its responses by its own frame limit, which may exceed the listener's.
+      // A response can be as large as the host's frame limit, which may exceed the listener's
+      // limit.
       sentBytesMax: Math.max(frameBytesMax, context.limits.frameBytesMax),
       queueBytesMax: this.#queueBytesMax,
       isTight: () => outgoing.isTight,
@@ -313,7 +326,8 @@ class WsListener implements WebSocketListener {
 
   #scheduleChecks(): void {
     this.#checks = this.#context?.clock.setTimer(this.#checkIntervalMs, () => {
-      // Reschedule first, so that a handler that closes the listener during a check cancels the new timer.
+      // Schedule the next check first. A handler may close the listener during the checks below,
+      // and `close` can cancel the new timer only if it already exists.
       this.#scheduleChecks()
       for (const each of this.#connections) each.check()
     })

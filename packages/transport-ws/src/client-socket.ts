@@ -1,5 +1,5 @@
-// The Node-specific part of a client connection, used at both ends. It adapts a `ws` socket to ClientConnection, which also
-// runs in browsers.
+// The Node-specific part of a client connection, used by both the client and the host. It adapts a
+// `ws` socket to the platform-independent ClientConnection class.
 import type { Socket } from 'node:net'
 import type { FairPool } from '@quorate/core'
 import type { RequestBudget } from '@quorate/core/internal'
@@ -11,8 +11,9 @@ import { PacedSender } from './paced-sender.ts'
 import { PartialMessage } from './partial-message.ts'
 import { printable } from './wire.ts'
 
-// Frames are flushed when the current callback ends, since waiting for the next event loop turn would add latency.
-// `nextTick` is bound at load time so that fake timers installed later do not delay frames.
+// Frames are flushed as soon as the current callback returns, because waiting for the next event
+// loop turn would add latency. `nextTick` is captured when this module loads, so that fake timers
+// installed later by a test do not delay frames.
 const soon = process.nextTick.bind(process)
 
 /** A client connection and its liveness check. */
@@ -25,15 +26,15 @@ export interface NodeConnection {
 /** The pools that a connection's memory is charged to. */
 export interface ConnectionBudget {
   readonly user: string | undefined
-  /** For incomplete incoming messages. */
+  /** The pool for incomplete incoming messages. */
   readonly incoming: FairPool
-  /** For unsent messages. */
+  /** The pool for outgoing messages that have not been sent yet. */
   readonly outgoing: FairPool
-  /** For large incoming messages. */
+  /** Limits how many bytes of large requests the host handles at once. */
   readonly requests?: RequestBudget | undefined
 }
 
-/** Creates a connection over an open socket. Its memory is charged to `budget`, if given. */
+/** Creates a connection over an open socket, and charges its memory to `budget`, if given. */
 export function nodeConnection(
   ws: WebSocket,
   socket: Socket,
@@ -114,12 +115,12 @@ export function nodeConnection(
   }
 }
 
-/** The reason from the other side, safe for a log. */
+/** Describes why the remote side closed the connection, in a form that is safe to log. */
 function closeReason(code: number, reason: string): string {
   return reason === '' ? `closed with code ${code}` : printable(reason)
 }
 
-/** The reason in a close frame is limited to 123 bytes. */
+/** Shortens a reason to the 123 bytes that fit in a WebSocket close frame. */
 function shortReason(reason: string): string {
   return printable(reason).slice(0, 123)
 }

@@ -1,4 +1,6 @@
-// The limits on the connections of a listener, in total and per address. Users share both fairly (ADR 75).
+// Limits the connections of a listener, both in total and per IP address. Each connection holds a
+// slot. When a limit is reached, a connection of the user with the most slots is closed to make
+// room for another user.
 import { fairPool, type Clock, type FairPool, type PoolShare } from '@quorate/core'
 
 /** One connection's share of the total limit and of the per-address limit. */
@@ -17,7 +19,12 @@ export class ConnectionSlots {
     this.#all = fairPool(totalMax, clock)
   }
 
-  /** Returns a slot, or the reason for a refusal. Only a known user can displace a connection. */
+  /**
+   * Reserves a slot for a new connection, or returns the reason for refusing the connection. If a
+   * limit has been reached, only an authenticated user can get a slot, by evicting a connection.
+   *
+   * @param evict - called if this connection is later evicted
+   */
   take(address: string, user: string | undefined, evict: () => void): Slot | string {
     const shares: PoolShare[] = []
     const close = (): void => shares.forEach((share) => share.close())

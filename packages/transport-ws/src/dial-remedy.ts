@@ -1,4 +1,5 @@
-// What a user can do about a client's failed dial. Node's TLS errors name neither the side nor the option at fault.
+// Suggests how to fix a client's failed connection attempt. Node's TLS errors do not say whether
+// the client or the host is misconfigured, or which option is wrong.
 import type { SecureContextOptions } from 'node:tls'
 
 const UNTRUSTED = new Set([
@@ -8,7 +9,7 @@ const UNTRUSTED = new Set([
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ])
 
-/** The text to append to the message of `error`; empty if no remedy is known. */
+/** Returns advice to append to the error's message, or `''` if there is none for this error. */
 export function dialRemedy(
   address: string,
   { code = '' }: NodeJS.ErrnoException,
@@ -23,7 +24,10 @@ export function dialRemedy(
   return isUntrusted ? ": the client needs the certificate of the host's CA" : ''
 }
 
-/** Node ignores both `caFile`, which `openStore` takes, and a `ca` that is not PEM. */
+/**
+ * Whether the options appear to give the CA as a file path instead of as PEM text. The path may be
+ * in `ca`, or in `caFile`, which is an option of `openStore` only. Node silently ignores both.
+ */
 function hasCaPath(tls: SecureContextOptions): boolean {
   return 'caFile' in tls || (typeof tls.ca === 'string' && !tls.ca.includes('-----BEGIN'))
 }

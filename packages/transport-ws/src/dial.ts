@@ -8,25 +8,28 @@ import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
 
 /**
- * Returns the connect timeout for each IP address of a host name. By default, Node abandons every address but the last after
- * 250 ms, which is less than a round trip to a distant host. Every second dial is "patient" and waits longer. The other
- * dials keep the default, so that they can skip many unresponsive addresses before they time out.
+ * Returns the socket option that sets how long Node tries each IP address of a host name.
+ *
+ * By default, Node gives up on each address but the last after 250 ms. A round trip to a distant
+ * host can take longer, so a "patient" dial allows more time per address. Callers alternate between
+ * patient and default dials, because the short default lets a dial skip many unresponsive addresses
+ * before it times out.
  */
 export function addressLimit(isPatient: boolean): { autoSelectFamilyAttemptTimeout?: number } {
   return isPatient ? { autoSelectFamilyAttemptTimeout: 1_250 } : {}
 }
 
-/** What a dial needs. */
+/** Options of {@link dial}. */
 export interface DialOptions {
   readonly url: string
   readonly headers?: Record<string, string>
   readonly clock: Clock
   /** Timeout for opening the WebSocket. It starts after the DNS lookup. */
   readonly timeoutMs: number
-  /** See {@link addressLimit}. */
+  /** Whether to allow more time for each IP address of the host. See {@link addressLimit}. */
   readonly isPatient?: boolean
   readonly payloadBytesMax: number
-  /** The certificates and the check of the peer's certificate. Only for `wss:`. */
+  /** This host's certificates, and a function that verifies the peer's. Only for `wss:` URLs. */
   readonly tls?:
     | (SecureContextOptions & {
         readonly checkServerIdentity: (
@@ -37,14 +40,16 @@ export interface DialOptions {
     | undefined
   onOpen(ws: WebSocket, socket: Socket): void
   /**
-   * Called if the dial fails before the WebSocket opens: at most once, and never after `onOpen`.
+   * Called if the dial fails before the WebSocket opens. It is called at most once, and never after
+   * `onOpen`.
    *
-   * @param isVerified - whether the other side had shown the peer's certificate, which proves that the peer is running
+   * @param isVerified - whether the remote side had presented a valid certificate for the expected
+   *   peer, which proves that the peer is running
    */
   onFail(reason: string, isVerified: boolean): void
 }
 
-/** Begins to connect. The socket is returned so that the owner can track it. */
+/** Starts connecting. Returns the WebSocket at once, so that the caller can track or abort it. */
 export function dial(options: DialOptions): WebSocket {
   const secure = { ...options.tls, minVersion: 'TLSv1.3', rejectUnauthorized: true }
   let socket: Socket | undefined
@@ -65,8 +70,9 @@ export function dial(options: DialOptions): WebSocket {
     })
   }
   const ws = new WebSocket(options.url, {
-    // Start the timer after the DNS lookup. The resolver has its own timeout, and by default needs five seconds to skip a
-    // name server that is down.
+    // Start the timer only after the DNS lookup, which has its own timeout. By default, the
+    // resolver needs five seconds to skip a name server that is down, and that delay alone would
+    // use up the dial timeout.
     lookup(name, how, done) {
       dns.lookup(name, how, (...result) => {
         startTimer()
@@ -84,9 +90,11 @@ export function dial(options: DialOptions): WebSocket {
     maxPayload: options.payloadBytesMax,
     maxFragments: FRAGMENTS_MAX,
     autoPong: false,
-    // Use a zero mask. Masking protects proxies from bytes chosen by untrusted web pages, which does not apply to a host.
+    // Use an all-zero WebSocket mask, which leaves the payload unchanged. Masking protects proxies
+    // from bytes chosen by untrusted web pages, and a host is not a web page.
     generateMask: (mask) => void mask.fill(0),
-    // The types of `ws` give `checkServerIdentity` another result type than TLS requires.
+    // The cast is needed because the typings of `ws` and of `node:tls` declare different return
+    // types for `checkServerIdentity`.
     ...(options.tls === undefined ? {} : (secure as unknown as ClientOptions)),
   })
   answerPings(ws)
@@ -107,7 +115,10 @@ export function dial(options: DialOptions): WebSocket {
   return ws
 }
 
-/** If a name has several addresses, Node reports their errors in an `AggregateError` without a message. */
+/**
+ * Returns an error's message. If a host name has several IP addresses, Node reports their errors in
+ * an `AggregateError` that has no message of its own.
+ */
 function messageOf(error: Error): string {
   return error instanceof AggregateError ? error.errors.map(messageOf).join(', ') : error.message
 }

@@ -1,12 +1,23 @@
-// Decides whether a new process of a peer may replace the connection of the previous one. After a restart, that
-// connection may be half open. If it still responds, two processes have one ID, and the connected one stays.
+// Handles two processes that claim the same host ID. When a peer restarts, the connection to its
+// previous process may be dead but still look open. So before a new process may replace a
+// connection, this host pings that connection. If a pong arrives, both processes are running, and
+// the new process is refused as a duplicate.
+//
+// A process is identified by the random `instance` in its hello, the first handshake message. The
+// code calls the string form of that ID a `run`.
 import { QuorateError, type Clock, type NodeId } from '@quorate/core'
 import type { Channel } from './channel.ts'
 import type { Hello } from './wire.ts'
 
-/** How long a process that has restarted on its disk waits for the previous connection to answer a ping. */
+/**
+ * How long the existing connection gets to respond to a ping. After this time, a new process with
+ * the same storage ID may replace the connection.
+ */
 const RESTART_WAIT_MS = 1_000
-/** How long a refusal is remembered beyond the maximum backoff. By then, the refused process has dialed again. */
+/**
+ * A process that was refused as a duplicate remembers the refusal for the maximum backoff plus this
+ * time. That is long enough for the process to dial again.
+ */
 const REFUSAL_MS = 2_000
 
 /** The latest ping sent on an existing connection because a new process claimed the same ID. */
@@ -20,7 +31,7 @@ export class Duplicates {
   readonly #clock: Clock
   readonly #refusalMs: number
   readonly #challenges = new WeakMap<Channel, Challenge>()
-  /** When this process was last refused as a duplicate, by the run of the refusing peer. */
+  /** When each peer last refused this process as a duplicate, keyed by the peer's `run`. */
   readonly #refusals = new Map<string, number>()
 
   constructor(clock: Clock, backoffMaxMs: number) {
@@ -29,12 +40,16 @@ export class Duplicates {
   }
 
   /**
-   * Checks a hello whose ID is already connected through `channel`. A refused peer dials again.
+   * Checks the hello of a process whose host ID is already connected through `channel`. Returns
+   * normally if the process may replace that connection. A refused process dials again, so the
+   * result of a ping sent by one call is evaluated by a later call.
    *
-   * Accepting a process with a different disk would permanently retire the connected disk. Such a process must therefore
-   * wait until the liveness checks have closed the connection, so that a host that is only paused is not replaced.
+   * A process with a different storage ID is refused until the liveness checks have closed the
+   * existing connection. Accepting it would permanently lock out the storage of the connected
+   * process, which may only be paused.
    *
-   * @throws QuorateError `UNAUTHORIZED` if the connected process has responded, `CONFLICT` if it may still respond
+   * @throws QuorateError `UNAUTHORIZED` if the connected process has responded to the ping, or
+   *   `CONFLICT` if it may still respond
    */
   check(channel: Channel, hello: Hello): void {
     const [run, connected] = [hello.instance.join(), channel.peer.hello]
@@ -48,21 +63,26 @@ export class Duplicates {
     throw new QuorateError('CONFLICT', 'an earlier process with this ID is still connected')
   }
 
-  /** A peer has refused this process as a duplicate. */
+  /** Records that a peer has refused this process as a duplicate. */
   onRefused({ instance }: Hello): void {
     this.#refusals.set(instance.join(), this.#clock.now())
   }
 
-  /** A peer has accepted this process, so the other process with this ID is gone. */
+  /**
+   * Clears the recorded refusals. Called when a peer accepts this process, which shows that the
+   * other process with this host ID is gone.
+   */
   onAccepted(): void {
     this.#refusals.clear()
   }
 
   /**
-   * While this process is being refused as a duplicate, allows handshakes only with the peers that refused it. A peer that
-   * has just restarted has no connection to the original process, and would accept the duplicate.
+   * Keeps a duplicate process from connecting to further peers. If this process was recently
+   * refused as a duplicate, it may complete handshakes only with the peers that refused it. A
+   * different peer might accept it by mistake: a peer that has just restarted has no connection to
+   * the original process, and so cannot detect the duplicate.
    *
-   * @throws QuorateError `CONFLICT` for another peer
+   * @throws QuorateError `CONFLICT` if there are recent refusals and none came from this peer
    */
   checkOwnTurn({ instance }: Hello): void {
     for (const [run, atMs] of this.#refusals)
@@ -72,7 +92,10 @@ export class Duplicates {
   }
 }
 
-/** Part of the protocol: the refused host recognises this text. */
+/**
+ * Returns the reason for refusing a duplicate process. Do not change the text: the refused process
+ * recognises the refusal by comparing it.
+ */
 export function alreadyConnected(id: NodeId): string {
   return `another process with the ID ${id} is already connected: give each host its own ID, or stop that process first`
 }

@@ -1,16 +1,20 @@
-// Finds out whether a peer whose connection has closed is gone: its port then refuses connections.
-// The probe sends no request, and leaves reconnecting to the link and its backoff.
+// Checks whether a peer's process has exited, after the connection to the peer has closed. The
+// probe connects to the peer's port, and takes a refused connection to mean that the process is
+// gone. It sends no request. Reconnecting is a separate task, done in link.ts.
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Clock, Timer } from '@quorate/core'
 import type { DialOptions } from './dial.ts'
 
-/** A process that is ending may still accept a connection, and then resets it. */
+/**
+ * Maximum number of connection attempts. A process that is exiting may still accept a connection
+ * and then reset it, so the probe retries after a reset.
+ */
 const ATTEMPTS_MAX = 3
-/** An accepted connection that is not reset within this time belongs to a live peer. */
+/** If the peer accepts the connection and does not reset it within this time, it is alive. */
 const RESET_WAIT_MS = 100
 
-/** What a probe needs. */
+/** Options of {@link probeGone}. */
 export interface GoneProbeOptions extends Pick<DialOptions, 'url' | 'timeoutMs' | 'tls'> {
   readonly clock: Clock
   /** Called at most once, if the port refuses a connection. */
@@ -47,7 +51,10 @@ export function probeGone(options: GoneProbeOptions): () => void {
   return cancel
 }
 
-/** Connects with TLS if the peer expects it, because the peer logs a warning for an aborted TLS handshake. */
+/**
+ * Opens the probe's connection. It uses TLS if the peer expects TLS, because the peer logs a
+ * warning when a connection closes without completing the TLS handshake.
+ */
 function open({ url, tls }: GoneProbeOptions): Socket {
   const { hostname, port: given, protocol } = new URL(url)
   const host = hostname.replace(/^\[|\]$/g, '')
@@ -56,7 +63,10 @@ function open({ url, tls }: GoneProbeOptions): Socket {
   return connectTls({ ...tls, host, port, ...(isIP(host) === 0 && { servername: host }) })
 }
 
-/** If a name has several addresses, Node reports their errors in an `AggregateError`. */
+/**
+ * Whether the error has the given code. If a host name has several IP addresses, Node reports their
+ * errors in an `AggregateError`, and a match in any of them counts.
+ */
 function hasCode(error: NodeJS.ErrnoException, code: string): boolean {
   if (!(error instanceof AggregateError)) return error.code === code
   return (error.errors as Error[]).some((each) => hasCode(each, code))

@@ -1,5 +1,13 @@
-// The handshake as a state machine without I/O: messages in, messages and a verdict out. Both sides
-// check the same facts, and a refusal includes the reason, so that both can log it.
+// The handshake between two hosts, as a state machine without I/O. The dialer is the host that
+// opened the connection, and the acceptor is the other host. A handshake has four messages:
+//
+// 1. The dialer sends a hello, which identifies it and lists fingerprints of its shared secrets.
+// 2. The acceptor sends its own hello, with a proof that it knows one of those secrets.
+// 3. The dialer sends its proof.
+// 4. The acceptor sends an accept message.
+//
+// If no secret is configured, the proofs are empty. Either side can send a refusal instead of its
+// next message. A refusal includes the reason, so that both hosts can log it.
 import { randomBytes } from 'node:crypto'
 import {
   isQuorateError,
@@ -25,22 +33,24 @@ import {
 /** The information that a host presents in its handshakes. */
 export interface Identity {
   readonly context: TransportContext
-  /** Random ID of this run of the transport. */
+  /** A random ID generated each time the host starts, from which peers detect a restart. */
   readonly instance: Uint8Array
-  /** The secrets now in use. */
+  /** Returns the current shared secrets, which a reload can replace. */
   keys(): readonly SharedKey[]
 }
 
 /** The checks that the transport adds to a handshake. */
 export interface Judge {
   /**
-   * Checks that a host is allowed as a peer. Called once the cluster, wire version and host names have matched.
+   * Checks that a host is allowed as a peer. Called after the cluster ID, wire version and host IDs
+   * in its hello have been validated.
    *
    * @throws QuorateError if the host is not allowed
    */
   checkPeer(hello: Hello): void
   /**
-   * The acceptor's final check of an authenticated peer.
+   * Decides whether to accept the connection. Called only on the acceptor, as the last step, after
+   * the peer has authenticated.
    *
    * @throws QuorateError if the connection cannot be accepted
    */
@@ -51,18 +61,24 @@ export interface Judge {
 export interface Peer {
   readonly id: NodeId
   readonly hello: Hello
-  /** Authenticates sent messages and verifies received ones; `undefined` without a shared secret. */
+  /**
+   * `send` adds an authentication tag to each outgoing message, and `receive` verifies the tag of
+   * each incoming message. `undefined` if no shared secret is configured.
+   */
   readonly seals: { readonly send: Seal; readonly receive: Seal } | undefined
 }
 
-/** The result of handling a message: the replies to send and, once the handshake ends, the peer or the refusal. */
+/**
+ * The result of handling one handshake message. `send` holds the responses to send. When the
+ * handshake ends, `peer` is set if it succeeded, and `refusal` is set if it failed.
+ */
 export interface HandshakeStep {
   readonly send: readonly Uint8Array[]
   readonly peer?: Peer | undefined
   readonly refusal?: (Refusal & { readonly by: 'us' | 'them' }) | undefined
 }
 
-/** Generates the random ID of one run of this host. */
+/** Generates the random ID for {@link Identity.instance}. */
 export function drawInstance(): Uint8Array {
   return new Uint8Array(randomBytes(INSTANCE_BYTES))
 }
@@ -87,17 +103,17 @@ export class Handshake {
     this.#judge = judge
   }
 
-  /** The peer's name if it is known, authenticated or not. */
+  /** The peer's host ID, if known. The peer may not have authenticated yet. */
   get peerName(): NodeId | undefined {
     return this.#expected ?? this.#peer?.from
   }
 
-  /** The peer's hello once it has arrived, authenticated or not. */
+  /** The peer's hello, if it has arrived. The peer may not have authenticated yet. */
   get peerHello(): Hello | undefined {
     return this.#peer
   }
 
-  /** The dialer's first message. */
+  /** Returns the hello with which the dialer starts the handshake. */
   start(): Uint8Array {
     this.#mine = encodeHello(this.#hello(this.#expected as NodeId, this.#identity.keys(), EMPTY))
     return this.#mine
@@ -124,7 +140,8 @@ export class Handshake {
       return { send: [], refusal: { ...message.refusal, by: 'them' } }
     }
     if (message.kind === 'hello' && this.#state === 'hello') {
-      // Keep the hello, because the proofs and the message keys are computed from it later.
+      // Keep a copy of the encoded hello. The proofs, and the keys that authenticate later
+      // messages, are computed from these bytes.
       this.#theirs = bytes.slice()
       return this.#role === 'dialer' ? this.#answered(message.hello) : this.#greeted(message.hello)
     }
@@ -159,7 +176,8 @@ export class Handshake {
     if (this.#key === undefined && (keys.length > 0 || chosen !== undefined)) {
       throw new QuorateError('UNAUTHORIZED', secretReason(keys.length, hello.keys.length))
     }
-    // The proof covers the acceptor's hello without the proof itself.
+    // The acceptor computed its proof over its hello with an empty `proof` field, so rebuild those
+    // bytes.
     this.#theirs = encodeHello({ ...hello, proof: EMPTY })
     if (this.#key === undefined) {
       if (hello.proof.length > 0) throw new QuorateError('MALFORMED', 'a proof of no secret')
@@ -216,7 +234,10 @@ export class Handshake {
     }
   }
 
-  /** Validates a hello, on either side. The checks with the most informative errors come first. */
+  /**
+   * Validates the peer's hello, on both the dialer and the acceptor. The checks with the most
+   * informative errors come first.
+   */
   #check(hello: Hello): void {
     this.#peer = hello
     const { context } = this.#identity

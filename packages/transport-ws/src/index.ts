@@ -1,6 +1,7 @@
-// The public exports for Node: the transport between hosts, and both ends of clients.
+// The public exports for Node: the transport between hosts, and the listener and dialer for client
+// connections.
 /**
- * A transport over WebSocket, between hosts and from clients to hosts.
+ * WebSocket connections between hosts, and from clients to hosts.
  *
  * @packageDocumentation
  */

@@ -1,5 +1,6 @@
-// The HTTP side of accepting WebSockets, for peers and clients. It binds its own port or attaches to an existing ("joined")
-// server, and rejects connections above the limits, slow handshakes, and disallowed origins.
+// Accepts WebSocket upgrade requests, for both the peer transport and the client listener. It
+// either listens on a port of its own or attaches to an HTTP server supplied by the caller. It
+// enforces the connection limits, the handshake timeout and the list of allowed origins.
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer } from 'node:https'
 import { Socket, type AddressInfo } from 'node:net'
@@ -21,7 +22,11 @@ import { expiryHeader } from './refusal.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 
-/** How many extra sockets may authenticate once a connection limit is reached. Their users may still be entitled to a slot. */
+/**
+ * Maximum number of candidates. A candidate is a socket that arrived when a connection limit had
+ * been reached, and that stays open so that it can authenticate. If its user holds less than a fair
+ * share of the connections, it then replaces another user's connection.
+ */
 const CANDIDATES_MAX = 64
 
 /** The address or HTTP server on which to accept connections. */
@@ -35,8 +40,8 @@ export interface ListenOptions {
   /**
    * Bind address.
    *
-   * The default is not reachable from other machines. As in Node, `''` and `null` bind every
-   * address.
+   * The default address is not reachable from other machines. As in Node, `''` and `null` bind all
+   * network interfaces.
    *
    * @defaultValue `'127.0.0.1'`
    */
@@ -51,36 +56,52 @@ export interface ListenOptions {
   readonly path?: string | undefined
 }
 
-/** Which connections to accept. */
+/** The limits and checks that decide which connections are accepted. */
 export interface GateOptions {
   /** Maximum number of concurrent connections. */
   readonly connectionsMax: number
   /** Maximum number of concurrent connections from one IP address. */
   readonly connectionsPerAddressMax: number
-  /** Time from the connection of a socket to the end of its upgrade and handshake. */
+  /** Time allowed for a new socket to complete the WebSocket upgrade and any handshake. */
   readonly handshakeTimeoutMs: number
-  /** Origins of pages that may connect, exactly as browsers send them. */
+  /** Origins of the web pages that may connect, exactly as browsers send them. */
   readonly origins: readonly string[]
-  /** Lower-case names allowed in a browser's `Host` header, in addition to IP addresses and `localhost`. */
+  /**
+   * Lower-case host names that are allowed in a browser's `Host` header. IP addresses and
+   * `localhost` are always allowed.
+   */
   readonly hosts: readonly string[]
-  /** Largest WebSocket message. */
+  /** Maximum size of an incoming WebSocket message, in bytes. */
   readonly payloadBytesMax: number
-  /** Returns the identity of a request, or `undefined` to refuse it. Default: accept every request, without an identity. */
+  /**
+   * Returns the identity of the client that sent a request, or `undefined` to refuse the client. By
+   * default, every client is accepted and has no identity.
+   */
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
   /**
-   * Whether to refuse a token probe without calling `authenticate`. A probe omits the token on purpose, and `authenticate`
-   * might count it as a failed sign-in.
+   * Whether to refuse token probes without calling `authenticate`. A token probe is a connection
+   * attempt in which a client leaves out its token on purpose, to learn whether the port expects
+   * the token in a header or in a message. `authenticate` might count that as a failed sign-in.
    */
   readonly refusesTokenProbes?: boolean | undefined
-  /** The user of an identity. Default: the identity itself. */
+  /**
+   * Maps an identity to the user whose share of the connection limits it uses. By default, each
+   * identity is its own user.
+   */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
-  /** Decides the status of `/readyz`, except on a joined server. Default: no such route. */
+  /**
+   * Returns whether `/readyz` should respond with 200 or with 503. The route does not exist without
+   * this function, or on a server supplied by the caller.
+   */
   readonly isReady?: (() => boolean) | undefined
 }
 
-/** An accepted connection, with a deadline until {@link Accepted.settled}. */
+/**
+ * An accepted connection. The handshake timeout closes it unless its new owner calls
+ * {@link Accepted.settled} in time.
+ */
 export interface Accepted {
   readonly ws: WebSocket
   readonly socket: Socket
@@ -88,7 +109,7 @@ export interface Accepted {
   /** The result of `authenticate`; `undefined` without that option. */
   readonly identity: string | undefined
   readonly user: string | undefined
-  /** Cancels the deadline. Call this when the handshake has ended. */
+  /** Cancels the handshake timeout. Call this method when the handshake has ended. */
   settled(): void
 }
 
@@ -106,11 +127,11 @@ interface Counted {
   readonly socket: Socket
   /** The handshake timeout; `undefined` once the handshake has ended. */
   deadline: Timer | undefined
-  /** Absent for a candidate above the limits. */
+  /** The socket's share of the connection limits; `undefined` while the socket is a candidate. */
   slot: Slot | undefined
 }
 
-/** A port or a path of a server on which WebSockets are accepted. */
+/** Accepts WebSockets on a port of its own, or on one path of the caller's HTTP server. */
 export class Listening {
   readonly #options: ListenOptions
   readonly #gate: GateOptions
@@ -120,13 +141,16 @@ export class Listening {
   readonly #wss: WebSocketServer
   readonly #sockets = new Set<Counted>()
   /**
-   * Sockets accepted on our own port, keyed by {@link nameOf}. With TLS, the upgrade event carries a different socket object
-   * from the one that was counted.
+   * Sockets accepted on our own port, keyed by {@link nameOf}. The key is a string because, with
+   * TLS, the 'connection' and 'upgrade' events pass different socket objects for one connection.
    */
   readonly #named = new Map<string, Counted>()
   readonly #slots: ConnectionSlots
   readonly #candidates = new Set<Counted>()
-  /** One callback per pending upgrade request for another path. It responds with 404 unless another listener has responded. */
+  /**
+   * Holds a callback for each pending upgrade request whose path is not ours. The callback responds
+   * with 404, unless another 'upgrade' listener on the server has already responded.
+   */
   readonly #unclaimed = new Set<() => void>()
   #listened: Promise<void> | undefined
   #closed: Promise<void> | undefined
@@ -143,7 +167,8 @@ export class Listening {
     this.#owned = !options.server
     const { tls } = context
     if (tls !== undefined && this.#owned) checkUsable(tls)
-    // Skip the key check with `SNICallback`, which may supply other certificates and leave these unused.
+    // Check that the key matches the certificate, unless there is an `SNICallback`. That callback
+    // may supply other certificates, in which case `cert` and `key` are never used.
     if (tls && this.#owned && !tls.SNICallback) checkKey(tls)
     this.#server = options.server || ownServer(gate, tls)
     this.#wss = new WebSocketServer({
@@ -171,7 +196,7 @@ export class Listening {
   }
 
   /**
-   * Listens, unless it joined a server.
+   * Binds the port and starts listening. Does nothing if the caller supplied the server.
    *
    * @throws QuorateError `PORT_IN_USE`, `UNAVAILABLE`, `INVALID_OPTIONS`
    */
@@ -188,7 +213,8 @@ export class Listening {
       server.once('error', reject)
       server.listen({ port, host, exclusive: true }, () => {
         server.off('error', reject)
-        // Report failures to accept a connection. An unhandled 'error' event would crash the process.
+        // Report failures to accept a connection. An unhandled 'error' event would crash the
+        // process.
         server.on('error', (error) => this.#context.onRejected(error.message, ''))
         resolve()
       })
@@ -201,8 +227,10 @@ export class Listening {
   /**
    * Replaces the certificates for new connections.
    *
-   * @returns whether they were replaced; false without TLS and on a joined server
-   * @throws QuorateError `INVALID_OPTIONS` if they cannot be used; the previous ones stay
+   * @returns false if nothing was replaced, because the port does not use TLS or the caller
+   *   supplied the server
+   * @throws QuorateError `INVALID_OPTIONS` if the new certificates are unusable. The previous
+   *   certificates stay in use.
    */
   reload(tls: TlsOptions): boolean {
     checkUsable(tls)
@@ -211,7 +239,10 @@ export class Listening {
     return true
   }
 
-  /** Stops accepting connections. On our own port, resolves once the server and all its sockets have closed. */
+  /**
+   * Stops accepting connections. If this class created the server, the promise resolves once the
+   * server and all its sockets have closed.
+   */
   close(): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
@@ -240,13 +271,15 @@ export class Listening {
     const name = nameOf(socket)
     this.#named.set(name, counted)
     socket.once('close', () => {
-      // A client may reconnect from the same address and port before its previous socket emits 'close'.
+      // The entry may already belong to a newer socket, because a client can reconnect from the
+      // same address and port before its previous socket emits 'close'.
       if (this.#named.get(name) === counted) this.#named.delete(name)
     })
   }
 
   readonly #onTlsError = (error: Error, socket: TLSSocket): void => {
-    // A certificate error is found in `authorizationError`; `error` then only says that the connection ended.
+    // If the client's certificate was rejected, the reason is in `authorizationError`, and `error`
+    // only says that the connection ended.
     const reason = String(socket.authorizationError ?? error.message)
     this.#context.onRejected(`TLS: ${printable(reason)}`, socket.remoteAddress ?? '')
   }
@@ -266,7 +299,8 @@ export class Listening {
     })
     const counted: Counted = { socket, deadline, slot: isFull ? undefined : slot }
     if (isFull) this.#candidates.add(counted)
-    // Evict the oldest candidate. Otherwise silent sockets could keep every other user from authenticating.
+    // If there are too many candidates, close the oldest. Refusing the newest instead would let
+    // idle sockets fill the set and keep all other users from authenticating.
     const [oldest] = this.#candidates
     if (oldest !== undefined && this.#candidates.size > CANDIDATES_MAX) {
       this.#candidates.delete(oldest)
@@ -282,7 +316,10 @@ export class Listening {
     return counted
   }
 
-  /** Counts a socket for its user; returns the reason if it gets no slot. */
+  /**
+   * Charges a socket to its user, and reserves a slot if the socket is still a candidate. Returns
+   * the reason for refusing the socket if no slot is available.
+   */
   #assign(counted: Counted, user: string | undefined): string | undefined {
     const { socket } = counted
     const slot =
@@ -299,7 +336,8 @@ export class Listening {
     if (path !== (this.#options.path ?? '/')) return this.#onOtherPath(request, stream)
     const fault = originFault(request, this.#gate)
     if (fault !== undefined) return this.#reject(request, stream, 403, fault)
-    // Newer versions of Node replace the socket by another stream while they expect a body.
+    // Reject an upgrade request that has a body. For such a request, newer versions of Node pass a
+    // stream that is not the socket.
     if (!(stream instanceof Socket)) return this.#reject(request, stream, 400, 'a body')
     const counted = this.#owned ? this.#named.get(nameOf(stream)) : this.#count(stream)
     if (counted === undefined) return this.#reject(request, stream, 503, undefined)
@@ -308,7 +346,8 @@ export class Listening {
       const refusal = this.#assign(counted, user)
       if (refusal !== undefined) return this.#reject(request, stream, 503, refusal)
       this.#wss.handleUpgrade(request, stream, head, (ws) => {
-        // The new owner adds its own listener; an error without a listener would end the process.
+        // An unhandled 'error' event would crash the process. Ignore errors here, because the
+        // receiver of `onAccepted` adds its own listener to handle them.
         ws.on('error', () => {})
         answerPings(ws)
         const settled = (): void => settle(counted)
@@ -322,7 +361,9 @@ export class Listening {
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : 'authenticate failed'
       const expiry = expiryHeader(error)
-      // An expired credential gets 401. After any other error the check itself has failed, so the client gets 503 and may retry.
+      // Respond with 401 if `authenticate` threw because the credentials have expired. Any other
+      // error means that the credentials could not be checked, so respond with 503, which lets the
+      // client retry.
       this.#reject(request, stream, expiry === undefined ? 503 : 401, printable(reason), expiry)
     })
   }
@@ -334,14 +375,15 @@ export class Listening {
     upgrade: (identity: string) => void,
   ): Promise<void> {
     const identity = await this.#gate.authenticate?.(request)
-    // A JavaScript caller may refuse a client by returning `null` or `false`.
+    // An `authenticate` function in plain JavaScript may also return `null` or `false` to refuse.
     if (!identity && identity !== '') return this.#reject(request, stream, 401, 'not authenticated')
     if (!stream.destroyed) upgrade(identity)
   }
 
   /**
-   * Responds with 404 to an upgrade request for another path. On a shared server the path may belong to another listener, so
-   * that listener gets until the handshake timeout to respond.
+   * Responds with 404 to an upgrade request whose path is not ours. If the server has other
+   * 'upgrade' listeners, the path may belong to one of them. In that case, the 404 is sent only if
+   * no listener has responded within the handshake timeout.
    */
   #onOtherPath(request: IncomingMessage, stream: Duplex): void {
     if (this.#server.listenerCount('upgrade') === 1)
@@ -354,7 +396,7 @@ export class Listening {
         this.#reject(request, stream, 404, 'path')
       }
     }
-    // The stream has no error handler before the upgrade, and an unhandled error would end the process.
+    // The stream has no error handler yet, and an unhandled 'error' event would end the process.
     stream.on('error', () => {})
     const timer = this.#context.clock.setTimer(this.#gate.handshakeTimeoutMs, end)
     const forget = (): void => {
@@ -395,17 +437,24 @@ const STATUS: Readonly<Record<number, string>> = {
   503: 'Service Unavailable',
 }
 
-/** Browsers and 0.6.0 clients mark a token probe in the query string instead of a header. */
+/**
+ * Whether the request is a token probe (see {@link GateOptions.refusesTokenProbes}). Node clients
+ * mark a probe with a header. Browsers and clients of release 0.6.0 use a query parameter.
+ */
 function isTokenProbe({ headers, url = '' }: IncomingMessage): boolean {
   return TOKEN_PROBE in headers || url.split(/[?&]/).includes(TOKEN_PROBE)
 }
 
-/** Returns the reason if a browser's request is not allowed. Requests without an `Origin` header are always allowed. */
+/**
+ * Returns the reason for refusing a browser's request, or `undefined` if the request is allowed.
+ * Requests without an `Origin` header are always allowed.
+ */
 function originFault(request: IncomingMessage, gate: GateOptions): string | undefined {
   const { origin, host } = request.headers
   if (origin === undefined) return undefined
   if (!gate.origins.includes(origin)) return 'origin not allowed'
-  // Check the `Host` header to prevent DNS rebinding, which makes a foreign name resolve to this machine.
+  // Check the `Host` header to prevent DNS rebinding, an attack in which the attacker's domain name
+  // is made to resolve to this machine.
   const name = hostName(host ?? '')
   const known = name === 'localhost' || isAddress(name) || gate.hosts.includes(name)
   return known || gate.hosts.includes('*') ? undefined : 'host not allowed'
@@ -416,7 +465,10 @@ function settle(counted: Counted): void {
   counted.deadline = undefined
 }
 
-/** Identifies a TCP connection. The local address is needed because one client port may connect to several of our addresses. */
+/**
+ * Returns a key that identifies a TCP connection. The key includes the local address, because a
+ * client can connect from one port to several IP addresses of this machine.
+ */
 function nameOf(socket: Socket): string {
   return `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}`
 }
@@ -443,7 +495,11 @@ function ownServer(gate: GateOptions, tls: TlsOptions | undefined): Server | Sec
   return server
 }
 
-/** The status for a request that is no upgrade. Load balancers probe with `GET`, `HEAD` or `OPTIONS`. */
+/**
+ * Returns the status for a plain HTTP request: the readiness status for `/readyz`, and otherwise
+ * 426 (Upgrade Required). The method is ignored, because load balancers send their health checks
+ * with `GET`, `HEAD` or `OPTIONS`.
+ */
 function statusOf({ url = '' }: IncomingMessage, { isReady }: GateOptions): number {
   if (isReady === undefined || url.split('?', 1)[0] !== '/readyz') return 426
   try {

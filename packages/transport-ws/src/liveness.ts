@@ -1,5 +1,6 @@
-// Checks whether the other side of a socket answers and reads. It counts checks, not time: a
-// process that was paused must first handle the messages that arrived meanwhile.
+// Detects a connection whose remote side has stopped sending or has stopped reading. It counts
+// failed checks instead of measuring elapsed time. That way, if this process is paused, it can read
+// the messages that arrived during the pause before it declares the remote side dead.
 import type { Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
 import { WebSocket } from 'ws'
@@ -7,49 +8,65 @@ import { payloadBytesMax } from './paced-sender.ts'
 
 /** Number of consecutive failed checks that close the connection. */
 const BAD_CHECKS_MAX = 3
-/** If this many bytes arrive between two checks, a missing pong may just be queued behind them on a slow link. */
+/**
+ * If at least this many bytes arrive between two checks, a missing pong is tolerated. On a slow
+ * link, the pong may be queued behind the incoming data.
+ */
 const BUSY_BYTES_MIN = 65_536
-/** If this many bytes arrive between two checks, the sender gets an unsolicited pong. Pings and pongs alone stay below this. */
+/**
+ * If at least this many bytes arrive between two checks, this side sends an unsolicited pong to
+ * show that it is reading. An idle connection, with only pings and pongs, stays below this value.
+ */
 const REPORTED_BYTES_MIN = 4_096
 /**
- * Allowance for the socket and proxy buffers, often 4 MiB each, that a pong waits behind in addition to the largest message.
+ * How many bytes may be ahead of a pong in socket and proxy buffers, in addition to one message of
+ * the maximum size. Each such buffer often holds 4 MiB.
  */
 const BUFFERED_BYTES_MAX = 16_777_216
 
-/** Watches one socket. */
+/** Runs the liveness checks of one connection. */
 export class Liveness {
   readonly #ws: WebSocket
   readonly #socket: Socket
   /** Maximum number of bytes that can arrive ahead of a pong. */
   readonly #aheadBytesMax: number
   #bytesRead = 0
+  /** Number of consecutive checks that found no new incoming bytes. */
   #silent = 0
+  /** Total outgoing bytes that the operating system had accepted at the previous check. */
   #pending = 0
+  /** Number of consecutive checks that found the remote side not reading. */
   #stuck = 0
-  /** Whether a ping was answered since the last check, such as one between parts of a message. */
+  /** Whether any pong has arrived since the previous check. */
   #answered = false
   /** Bytes received since the last pong, counted only while outgoing data is buffered. */
   #unanswered = 0
   #isReporting = false
 
-  /** @param frameBytesMax - the largest frame of the other side */
+  /** @param frameBytesMax - size of the largest frame that the remote side may send */
   constructor(ws: WebSocket, socket: Socket, frameBytesMax: number) {
     this.#ws = ws
     this.#socket = socket
-    // Use at least the default frame limit, because many small frames can also be buffered ahead of a pong.
+    // Even with a small frame limit, many frames can be buffered ahead of a pong. So never assume
+    // less than the default frame limit.
     const largest = Math.max(frameBytesMax, defaultLimits.frameBytesMax)
     this.#aheadBytesMax = payloadBytesMax(largest) + BUFFERED_BYTES_MAX
     ws.on('pong', () => (this.#answered = true))
   }
 
-  /** Runs one check, and returns a reason if the connection must be closed. Call this at a fixed interval. */
+  /**
+   * Runs one check, and returns a reason if the connection must be closed. Call this method at a
+   * fixed interval.
+   */
   check(): string | undefined {
     const { bytesRead, bytesWritten } = this.#socket
     const received = bytesRead - this.#bytesRead
     this.#silent = received === 0 ? this.#silent + 1 : 0
     this.#bytesRead = bytesRead
-    // `taken` is the number of bytes that the operating system has accepted. Node writes its whole buffer at once and
-    // updates the count only after the last byte, so on a slow link only pongs show progress.
+    // `taken` is the number of outgoing bytes that the operating system has accepted. Node passes
+    // its whole buffer in one write, and `taken` grows only when that write completes. On a slow
+    // link this can take several checks, so pongs also count as evidence that the remote side
+    // reads.
     const taken = bytesWritten - this.#socket.writableLength
     const waits = this.#socket.writableLength > 0
     this.#unanswered = waits && !this.#answered ? this.#unanswered + received : 0
@@ -62,15 +79,15 @@ export class Liveness {
     if (this.#silent >= BAD_CHECKS_MAX) return 'the other side does not respond'
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
     if (this.#silent > 0) this.ping()
-    // The sender's next ping may be queued far behind in a large message, so send an unsolicited pong (RFC 6455, section
-    // 5.5.3).
+    // The remote side is sending data, and its next ping may be queued behind much of that data.
+    // Send an unsolicited pong (RFC 6455, section 5.5.3) to show that this side is reading.
     if (received >= REPORTED_BYTES_MIN) this.#report()
     return undefined
   }
 
   /**
-   * Replaces a check while reading is paused. This side then sees no pings, so it sends an unsolicited pong to show it is
-   * alive.
+   * Call this method instead of `check` while reading from the socket is paused. A paused socket
+   * cannot receive pings, so an unsolicited pong is sent to show that this side is alive.
    */
   skipCheck(): void {
     this.#silent = 0
@@ -78,7 +95,10 @@ export class Liveness {
     this.#report()
   }
 
-  /** Sends a ping at once; without an answer, the next check ends the connection. */
+  /**
+   * Tests a connection that may be dead. Sends a ping immediately, and makes the next check fail
+   * the connection unless some data has arrived by then.
+   */
   doubt(): void {
     this.#silent = Math.max(this.#silent, BAD_CHECKS_MAX - 1)
     this.#bytesRead = this.#socket.bytesRead
@@ -89,7 +109,10 @@ export class Liveness {
     if (this.#isWritable()) this.#ws.ping()
   }
 
-  /** Sends an unsolicited pong, even if the socket's buffer is full. At most one such pong is pending at a time. */
+  /**
+   * Sends an unsolicited pong, even if the socket's buffer is full. Does nothing while the previous
+   * unsolicited pong is still waiting to be written.
+   */
   #report(): void {
     if (this.#isReporting || this.#ws.readyState !== WebSocket.OPEN) return
     this.#isReporting = true

@@ -1,4 +1,7 @@
-// Pauses a client's socket at the start of a large message, until the host's request budget grants it a turn to continue.
+// Applies backpressure to large client messages. A host limits how many bytes of large requests it
+// handles at once (its request budget), so each large message needs a turn: permission from the
+// budget to be received. When an incoming message turns out to be large, its socket is paused until
+// the turn is granted.
 import type { Socket } from 'node:net'
 import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
 import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
@@ -20,7 +23,12 @@ export class MessageTurns {
     this.#user = user
   }
 
-  /** A chunk has arrived, and the incomplete message now takes `heldBytes`. */
+  /**
+   * Called after each chunk read from the socket. If the incomplete message is large, requests a
+   * turn, and pauses the socket while the turn has not been granted.
+   *
+   * @param heldBytes - the memory used by the incomplete message
+   */
   onChunk(heldBytes: number): void {
     const ws = this.#ws
     if (heldBytes < LARGE_REQUEST_BYTES || ws.readyState !== ws.OPEN) return
@@ -31,8 +39,8 @@ export class MessageTurns {
   }
 
   /**
-   * Releases the turn and resumes reading. Called when the message is complete, and on close so that the close frame is
-   * read.
+   * Releases the turn and resumes reading. Called when the message is complete. Also called when
+   * the connection closes, because a paused socket could not read the client's close frame.
    */
   end(): void {
     if (this.#turn === undefined) return

@@ -1,7 +1,8 @@
-// The transport's metrics. Each series is looked up once, and updated at most once per message.
+// The metrics of the transport between hosts. Each metric is looked up in the registry once, at
+// startup, so that sending or receiving a message needs no lookup.
 import type { Counter, Gauge, Metrics } from '@quorate/core'
 
-/** The series of one transport between hosts. */
+/** The counters and gauges of one transport. */
 export interface Meters {
   readonly sentBytes: Counter
   readonly receivedBytes: Counter

@@ -1,22 +1,25 @@
-// Runs a handshake over a socket, with a timeout and a limit on the bytes received. A refusal carries its reason to both
-// sides.
+// Runs the handshake state machine (handshake.ts) over a WebSocket, with a timeout and a limit on
+// the bytes received.
 import type { Socket } from 'node:net'
 import type { Clock } from '@quorate/core'
 import type { RawData, WebSocket } from 'ws'
 import type { Handshake, HandshakeStep, Peer } from './handshake.ts'
 import { HANDSHAKE_BYTES_MAX, printable, type Refusal } from './wire.ts'
 
-/** How a handshake over a socket ended. */
+/** The result of a handshake: the authenticated peer, or the reason for the failure. */
 export type Verdict =
   | { readonly peer: Peer }
   | { readonly refusal: Refusal & { readonly by: 'us' | 'them' } }
 
-/** What a negotiation needs. */
+/** Options of {@link negotiate}. */
 export interface NegotiationOptions {
   readonly clock: Clock
   readonly timeoutMs: number
   readonly dials: boolean
-  /** Called once, synchronously with the last handshake message, so that no later message is lost. */
+  /**
+   * Called once, when the handshake ends. The call is synchronous with the last handshake message,
+   * so the callback can attach its own listener before the next message is delivered.
+   */
   onVerdict(verdict: Verdict): void
 }
 
@@ -24,10 +27,11 @@ export interface NegotiationOptions {
 const STRANGER_BYTES_MAX = 4 * HANDSHAKE_BYTES_MAX
 
 /**
- * Runs the handshake, and closes the socket if it fails. The time and byte limits apply until the peer is authenticated or
- * the socket has closed, because a refused peer may keep sending while the socket closes.
+ * Runs the handshake, and closes the socket if the handshake fails. A refused peer may keep sending
+ * while the socket closes, so the timeout and the byte limit stay in force until the socket has
+ * closed.
  *
- * @returns a function that cancels it
+ * @returns a function that aborts the handshake with the given reason
  */
 export function negotiate(
   ws: WebSocket,
@@ -74,8 +78,9 @@ export function negotiate(
   }
   const onData = (chunk: Uint8Array): void => {
     strangerBytes += chunk.length
-    // The last chunk of a handshake may also contain frames. `ws` handles the chunk before this listener, so `proven` is
-    // set.
+    // The chunk that completes the handshake may also contain ordinary messages, and so exceed the
+    // limit. That is allowed: `ws` handles each chunk before this listener runs, so `proven` is
+    // already true.
     if (proven || strangerBytes <= STRANGER_BYTES_MAX) return
     fail({ code: 'LIMIT_EXCEEDED', reason: 'too many bytes in a handshake' })
     ws.terminate()

@@ -1,5 +1,9 @@
-// Notices of a host whose thread is blocked. Its connections are blocked too, so another thread sends each notice in a
-// header of an upgrade request, with the host's certificate and a tag for each secret. Older releases ignore the header.
+// A notice is a short message with which a host tells its peers that a slow function is blocking
+// its main thread. The host's connections are blocked too, so a second thread sends the notice, in
+// a header of a new WebSocket upgrade request.
+//
+// The request is authenticated by the host's TLS certificate, and by one HMAC tag for each shared
+// secret. Releases that do not support notices ignore the header.
 import { createHmac } from 'node:crypto'
 import type { Beacon, NodeId } from '@quorate/core'
 import type { PeerTlsOptions } from './options.ts'
@@ -8,19 +12,26 @@ import { sameProof, type SharedKey } from './secret.ts'
 export const NOTICE_HEADER = 'quorate-notice'
 const TAG_LABEL = 'quorate notice\0'
 
-/** The authenticated content of the header. */
+/** A notice, as encoded in the `quorate-notice` header. */
 export interface Notice {
   readonly cluster: string
   readonly from: NodeId
-  /** Identifies the sender's run, and changes when the sender restarts. */
+  /** A random ID of the sender's process, which changes when the sender restarts. */
   readonly run: unknown
-  /** Increases with each notice of a run, so that a late or replayed notice is ignored. */
+  /**
+   * Increases with each notice from one process, so the receiver can ignore late or replayed
+   * notices.
+   */
   readonly sequence: number
   readonly text: string
 }
 
-// The receiver's certificate must come from a trusted CA. Its name is not checked, since `identify` cannot be passed to a
-// thread. A notice has no arguments or state, and its response is ignored.
+// Source code of the function that sends notices from the second thread.
+//
+// The function checks that the receiver's certificate comes from a trusted CA. It does not check
+// which host the certificate belongs to, because the `identify` callback cannot be passed to
+// another thread. The weaker check is acceptable because a notice contains no function arguments or
+// stored values, and because the response is ignored.
 const SOURCE = `({ sender, urls, secrets, tls, header, label }) => (text) => {
   const load = (name) => process.getBuiltinModule(name)
   const { createHmac, randomBytes } = load('crypto'), { Buffer } = load('buffer')
@@ -41,7 +52,12 @@ const SOURCE = `({ sender, urls, secrets, tls, header, label }) => (text) => {
   }
 }`
 
-/** @param addresses - the peers' URLs. A peer that only dials has an empty URL and gets no notices. */
+/**
+ * Returns the source code and the data that a second thread needs to send this host's notices.
+ *
+ * @param addresses - the peers' URLs. A peer with an empty URL cannot be dialed, so it gets no
+ *   notices.
+ */
 export function beaconOf(
   sender: Pick<Notice, 'cluster' | 'from' | 'run'>,
   addresses: readonly string[],
@@ -57,7 +73,10 @@ export function beaconOf(
   return { source: SOURCE, data }
 }
 
-/** Parses a notice header. Throws if it is malformed, or if secrets are configured and no tag matches any of them. */
+/**
+ * Parses and authenticates a notice header. Throws if the header is malformed, or if this host has
+ * shared secrets and the header has no valid tag for any of them.
+ */
 export function readNotice(header: string, keys: readonly SharedKey[]): Notice {
   const [body = '', ...tags] = header.split('.', 32)
   const isSigned = ({ bytes }: SharedKey): boolean => {

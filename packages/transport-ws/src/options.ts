@@ -1,4 +1,5 @@
-// The options of the peer transport. Invalid options are rejected with a typed error before any socket is opened.
+// The options of the transport between hosts. Invalid options are rejected with a QuorateError
+// before any socket is opened.
 import type { PeerCertificate, TlsOptions } from 'node:tls'
 import { checkId, QuorateError, type NodeId } from '@quorate/core'
 import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
@@ -16,8 +17,9 @@ export interface PeerTlsOptions extends Pick<
    *
    * Return `undefined` or throw to refuse the certificate.
    *
-   * @defaultValue The host in the subject alternative name `quorate://<cluster>/<host>`. Without
-   *   such a URI, a DNS subject alternative name must equal the ID that the peer claims.
+   * @defaultValue The host ID is read from the subject alternative name
+   *   `quorate://<cluster>/<host>`. If the certificate has no such URI, one of its DNS subject
+   *   alternative names must equal the ID that the peer claims.
    */
   readonly identify?: ((certificate: PeerCertificate) => NodeId | undefined) | undefined
 }
@@ -35,7 +37,8 @@ export interface WebSocketsOptions {
   /**
    * The `ws://` or `wss://` URL of each peer, by host ID.
    *
-   * Use `''` for a peer that only dials. Other hosts are refused until `setPeer` adds them.
+   * Use `''` for a peer that dials this host but cannot be dialed. A host that is not listed here
+   * is refused until `setPeer` adds it.
    *
    * @defaultValue `{}`
    */
@@ -88,7 +91,7 @@ export interface WebSocketsOptions {
   readonly connectionsPerAddressMax?: number | undefined
 }
 
-/** The options with everything filled in. */
+/** The validated options, with the defaults applied. */
 export interface ResolvedOptions {
   readonly listen: ListenOptions | undefined
   readonly peers: ReadonlyMap<NodeId, string>
@@ -120,12 +123,14 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
   }
   const { baseMs, maxMs } = options.backoff ?? {}
   const { listen } = options
-  // Extra keys are harmless if `port` or `server` is given, as in the result of `server.address()`.
+  // Check for unknown keys only if both `port` and `server` are missing. This lets a caller pass
+  // the result of `server.address()`, which has a `port` and some extra keys.
   if (listen instanceof Object && !('port' in listen || 'server' in listen)) {
     rejectUnknownOptions(listen, ['port', 'host', 'server', 'path'], 'listen of webSockets')
   }
   return {
-    // A JavaScript caller may pass the port as a string from the environment, or `false` or `null` for no listener.
+    // A JavaScript caller may pass the port as a string, such as an environment variable. It may
+    // also pass `false` or `null` to mean that there is no listener.
     listen:
       typeof listen === 'number' || typeof listen === 'string'
         ? { port: listen }
@@ -148,17 +153,24 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
   }
 }
 
-/** Copies the TLS options. Each dial reads them again, and by then the caller may have reused the object or zeroed the key. */
+/**
+ * Returns a deep copy of the TLS options. Each dial reads the options again, and by then the caller
+ * may have changed its object or overwritten the private key with zeros.
+ */
 export function copyTls(options: PeerTlsOptions): PeerTlsOptions {
   const copy = { ...options, identify: options.identify }
-  // Copy each field by name, because a spread skips inherited fields. Losing `ca` or `crl` would let more peers in.
+  // Copy each field by name, because a spread skips inherited fields. Losing `ca` or `crl` would
+  // make this host accept certificates that it should refuse.
   for (const name of ['ca', 'cert', 'key', 'passphrase', 'crl', 'pfx'] as const) {
     Object.assign(copy, { [name]: copyPart(options[name]) })
   }
   return copy
 }
 
-/** Copies one TLS option. Node accepts a string, bytes or an array of these, each optionally in an object with a passphrase. */
+/**
+ * Copies the value of one TLS option. Node accepts a string, bytes, or an array of these. An array
+ * element may also be an object with a `pem` or `buf` field and a passphrase.
+ */
 function copyPart(part: unknown): unknown {
   if (Array.isArray(part)) return part.map(copyPart)
   if (ArrayBuffer.isView(part)) {
@@ -170,7 +182,10 @@ function copyPart(part: unknown): unknown {
   return { pem: copyPart(pem), buf: copyPart(buf), passphrase }
 }
 
-/** A peer's URL as it will be dialed, or `''` for a peer that is never dialed. */
+/**
+ * Validates a peer's URL and returns it in normalised form. The empty string, which marks a peer
+ * that is never dialed, is returned unchanged.
+ */
 export function checkUrl(text: string, tls: boolean): string {
   if (text === '') return ''
   const url = URL.canParse(text) ? new URL(text) : undefined

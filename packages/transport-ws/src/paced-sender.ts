@@ -1,30 +1,46 @@
-// Sends messages in fragments with pings between them. The receiver answers the pings as it reads, which distinguishes a
-// slow link from a dead one.
+// Splits large WebSocket messages into fragments, and sends pings between the fragments. The
+// receiver responds to each ping as it reads the data. The pongs let the sender tell a slow link
+// from a dead link while a large message is in flight.
 import { WebSocket } from 'ws'
 
-/** The usual fragment size, and the number of bytes after which a ping is sent. This takes 9 s at 230 kbit/s. */
+/**
+ * The default fragment size, and also the number of bytes sent between two pings. Sending this many
+ * bytes takes 9 s at 230 kbit/s, the slowest supported link between hosts.
+ */
 const PIECE_BYTES = 262_144
-/** Hosts and clients of the first 0.0.0 build refuse a message of more than 64 pieces. */
+/**
+ * Maximum number of fragments in a sent message. Very large messages use larger fragments to stay
+ * within it, because the first build of release 0.0.0 refuses more than 64 fragments.
+ */
 const PIECES_MAX = 60
 
-/** Copying a shorter message costs less than a second write. */
+/** A message's last fragment is passed to `ws` as a Buffer if it is shorter than this. */
 const SHORT_BYTES = 4_096
 
-/** Frames are gathered into messages of about this many bytes. */
+/** Target size of a WebSocket message that batches several application frames. */
 export const MESSAGE_BYTES = 131_072
-/** Allowance for the bytes that a message adds to a single frame of the maximum size. */
+/**
+ * Allowance for the bytes that a message needs besides its frame: the type byte, the length prefix
+ * and the authentication tag.
+ */
 const MESSAGE_OVERHEAD = 64
 
-/** Maximum number of fragments in a received message. Browsers split their messages into fragments of 128 KiB or less. */
+/**
+ * Maximum number of fragments in a received message. The limit is high because browsers split their
+ * messages into fragments of 128 KiB or less.
+ */
 export const FRAGMENTS_MAX = 1_024
 
-/** The limit for `ws` on a message: a batch of small frames, or one large frame. */
+/**
+ * Returns the `maxPayload` option for `ws`. A message must be able to hold either a batch of small
+ * frames or one frame of the maximum size.
+ */
 export function payloadBytesMax(frameBytesMax: number): number {
   // `ws` truncates the limit to 32 bits.
   return Math.min(Math.max(frameBytesMax, MESSAGE_BYTES) + MESSAGE_OVERHEAD, 0x7fffffff)
 }
 
-/** Sends over one socket. */
+/** Sends the messages of one WebSocket, and inserts the pings. */
 export class PacedSender {
   readonly #ws: WebSocket
   #sincePing = 0
@@ -33,7 +49,7 @@ export class PacedSender {
     this.#ws = ws
   }
 
-  /** Sends a binary message; `onWritten` runs once the system has accepted all of it. */
+  /** Sends a binary message. Calls `onWritten` once the operating system has accepted all of it. */
   send(message: Uint8Array, onWritten: (error?: Error | null) => void): void {
     const piece = Math.max(PIECE_BYTES, Math.ceil(message.length / PIECES_MAX))
     if (this.#sincePing > 0 && this.#sincePing + message.length > PIECE_BYTES) this.#ping()
@@ -43,8 +59,9 @@ export class PacedSender {
       this.#count(piece)
     }
     const rest = at === 0 ? message : message.subarray(at)
-    // Given a Buffer, `ws` masks the payload into the same buffer as the header, and so needs one write instead of two
-    // corked ones.
+    // When `ws` masks a Buffer, it copies the header and the payload into one buffer, which saves a
+    // write for a short message. This has no effect with an all-zero mask, where `ws` skips
+    // masking.
     const last =
       rest.length < SHORT_BYTES ? Buffer.from(rest.buffer, rest.byteOffset, rest.length) : rest
     this.#ws.send(last, LAST, onWritten)

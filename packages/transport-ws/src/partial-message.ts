@@ -1,22 +1,28 @@
-// The size of an incomplete incoming message: memory that `ws` uses and does not report.
+// Estimates the memory used by a partly received WebSocket message. The `ws` library buffers such a
+// message until it is complete, but does not report its size.
 import type { Socket } from 'node:net'
 import type { WebSocket } from 'ws'
 
-/** The estimated memory overhead of a chunk. It is counted because a client can send many tiny chunks. */
+/**
+ * Estimated memory overhead of each chunk read from the socket, in bytes. The overhead matters
+ * because a client can send a message as many tiny chunks.
+ */
 const CHUNK_COST = 512
 /** Header size of a client's control frame: two bytes plus the four-byte mask. */
 const CONTROL_HEADER = 6
 
 /** Tracks the size of the incomplete message on one socket. */
 export class PartialMessage {
-  /** Bytes since the last complete message, framing included. */
+  /** Bytes received since the last complete message, including WebSocket frame headers. */
   #bytes = 0
   /** Number of chunks that `#bytes` arrived in. */
   #chunks = 0
+  /** Number of messages that the current chunk has completed. */
   #messages = 0
+  /** Wire size of the messages and control frames that the current chunk has completed. */
   #whole = 0
 
-  /** @param onChange - runs after each chunk */
+  /** @param onChange - called after each chunk read from the socket */
   constructor(ws: WebSocket, socket: Socket, onChange: () => void) {
     ws.on('message', (data: Buffer) => {
       this.#messages++
@@ -25,15 +31,18 @@ export class PartialMessage {
     const onControl = (data: Buffer): void => void (this.#whole += CONTROL_HEADER + data.length)
     ws.on('ping', onControl)
     ws.on('pong', onControl)
-    // The listener of `ws` runs first: messages that this chunk completes are already delivered.
+    // `ws` handles each chunk before this listener runs, so the handlers above have already counted
+    // everything that the chunk completed.
     socket.on('data', (chunk: Buffer) => {
       const before = this.#messages > 0 ? 0 : this.#chunks
       const rest = Math.max(0, this.#bytes + chunk.length - this.#whole)
-      // If this chunk completed a message, at most the rest of the chunk is still held, however many fragments the message
-      // had.
+      // If this chunk completed a message, all earlier chunks have been released, so at most this
+      // chunk is still buffered. `rest` can be larger, because `framed` counts only one header for
+      // a message that arrived in several fragments.
       this.#bytes = this.#messages > 0 ? Math.min(rest, chunk.length) : rest
-      // Do not count a chunk that holds only control frames, since `ws` does not keep it. `#bytes` cannot show this, because
-      // the extra headers of a fragmented message remain counted there.
+      // Do not count a chunk that holds only pings and pongs, because `ws` does not keep it.
+      // Testing for `#bytes === 0` would not be enough: after a fragmented message, `#bytes` can
+      // still include that message's extra frame headers.
       const added = this.#messages === 0 && chunk.length === this.#whole ? 0 : 1
       this.#chunks = this.#bytes > 0 ? before + added : 0
       this.#messages = 0
@@ -48,7 +57,10 @@ export class PartialMessage {
   }
 }
 
-/** Bytes of a client's message on the wire, in one fragment (RFC 6455, section 5.2). */
+/**
+ * Returns the wire size of an unfragmented client message with a payload of `length` bytes (RFC
+ * 6455, section 5.2).
+ */
 function framed(length: number): number {
   if (length < 126) return length + 6
   return length + (length < 65_536 ? 8 : 14)

@@ -1,16 +1,17 @@
-// Describes why a host has no connection to a peer, for health reports, timeout errors and the log.
+// Builds the messages that explain why a host has no connection to a peer. They appear in health
+// reports, timeout errors and the log.
 import type { NodeId } from '@quorate/core'
 import { printable } from './wire.ts'
 
 const LOOPBACK = /^(127\.[\d.]+|(.+\.)?localhost\.?|\[?::1\]?|::ffff:127\.[\d.]+)$/
 
-/** A URL without its user, password and query, which may hold credentials. */
+/** Formats a URL for display. Omits the user, password and query, which may hold credentials. */
 export function shownUrl(url: string): string {
   const { protocol, host, pathname } = new URL(url)
   return printable(`${protocol}//${host}${pathname === '/' ? '' : pathname}`)
 }
 
-/** Describes a failed dial, given the message of the system or of `ws`. */
+/** Describes a failed dial. `reason` is the error message from the operating system or `ws`. */
 export function dialFailure(host: NodeId, peer: NodeId, url: string, reason: string): string {
   return `${host} cannot reach ${peer} at ${shownUrl(url)}: ${explained(printable(reason))}`
 }
@@ -25,11 +26,14 @@ function explained(reason: string): string {
 }
 
 /**
- * Returns a hint if the host listens only on loopback, where other machines cannot reach it. A proxy may still make the host
- * reachable, so the hint is only used when a connection is missing.
+ * Returns a hint if the host appears to be part of a multi-machine cluster but listens only on a
+ * loopback address. Such a setup can work behind a proxy, so callers show the hint only when a peer
+ * is not connected.
  *
  * @param bound - the address that the host listens on
- * @param own - the host's own entry in `peers`; without one, the peer's address shows whether it is on another machine
+ * @param own - the host's own URL in `peers`, if it has one. If this URL is not a loopback address,
+ *   the cluster is assumed to span several machines.
+ * @param peerUrl - the peer's URL, which is tested instead if `own` is `undefined`
  */
 export function loopbackHint(
   host: NodeId,

@@ -1,13 +1,16 @@
-// Answers pings in place of `ws`, which closes a connection once 60 pongs are pending. That can happen on a healthy
-// connection, if 15 MiB arrive while the pongs wait behind a large message or on a slow link.
+// Responds to pings, replacing the automatic pongs of the `ws` library. With automatic pongs, `ws`
+// closes a connection once 60 pongs are waiting to be written. A healthy connection can reach that
+// limit: the remote side sends a ping every 256 KiB, and the pongs may be queued behind a large
+// outgoing message or on a slow link.
 import { WebSocket } from 'ws'
 
 /** Maximum number of pongs waiting to be written to a socket. */
 const PONGS_MAX = 60
 
 /**
- * Answers the pings of a socket that was created without `autoPong`. While too many pongs are pending, only the most recent
- * ping is answered (RFC 6455, section 5.5.3).
+ * Responds to the pings on a WebSocket that was created with `autoPong: false`. While `PONGS_MAX`
+ * pongs are waiting, only the most recent ping is kept for a later response, as RFC 6455, section
+ * 5.5.3 allows.
  */
 export function answerPings(ws: WebSocket): void {
   let waiting = 0

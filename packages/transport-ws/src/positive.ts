@@ -1,5 +1,5 @@
-// The check of positive numbers in options. It is a separate file because browsers use it too, so
-// its imports must not need Node.
+// Validates options that must be positive numbers. The browser dialer imports this file too, so it
+// must not depend on Node modules.
 import { QuorateError } from '@quorate/core'
 
 export function positive(name: string, value: number | undefined, otherwise: number): number {

@@ -1,4 +1,5 @@
-// How a listener tells a client that its credentials have expired: by a header on status 401, which clients before 0.4.0 ignore.
+// Lets a listener tell a client that the client's credentials have expired. The listener adds a
+// header to its 401 response. Clients before release 0.4.0 ignore the header.
 import type { IncomingMessage } from 'node:http'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { printable } from './wire.ts'
@@ -6,13 +7,16 @@ import { printable } from './wire.ts'
 const HEADER = 'quorate-expired'
 const REASON = 'credential-expired'
 
-/** The header line for an error of `authenticate`; `undefined` unless it reports an expiry. Other errors stay private. */
+/**
+ * Returns the HTTP header line to send if `authenticate` threw because credentials have expired.
+ * Returns `undefined` for any other error, whose message must not be revealed to the client.
+ */
 export function expiryHeader(error: unknown): string | undefined {
   if (!isQuorateError(error, 'UNAUTHORIZED') || error.details['reason'] !== REASON) return undefined
   return `${HEADER}: ${printable(error.message)}\r\n`
 }
 
-/** The error for a response that refuses the upgrade. */
+/** Builds the client's error from an HTTP response that refused the WebSocket upgrade. */
 export function refusalOf(
   address: string,
   { statusCode: status, headers }: IncomingMessage,

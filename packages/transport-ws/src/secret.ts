@@ -1,5 +1,7 @@
-// Proves knowledge of a shared secret without sending it. The proof is an HMAC-SHA-256 over both hellos with a different
-// label for each role, so it cannot be reflected to its sender or replayed to a third host.
+// Lets two hosts prove that they know a shared secret without sending it. A proof is an
+// HMAC-SHA-256 over both hellos, the messages that open the handshake, so it cannot be replayed on
+// another connection. The dialing host and the accepting host include different labels in the HMAC,
+// so a proof cannot be sent back to the host that made it.
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 import { QuorateError } from '@quorate/core'
 import { KEY_NAME_BYTES, KEYS_MAX, PROOF_BYTES } from './wire.ts'
@@ -8,14 +10,14 @@ import { KEY_NAME_BYTES, KEYS_MAX, PROOF_BYTES } from './wire.ts'
 export const TAG_BYTES = 16
 const SECRET_BYTES_MIN = 16
 
-/** A secret that both sides may hold. */
+/** One of the shared secrets that a host is configured with. */
 export interface SharedKey {
-  /** Identifies the secret for both sides without revealing it. */
+  /** A fingerprint by which hosts refer to the secret without revealing it. */
   readonly name: Uint8Array
   readonly bytes: Uint8Array
 }
 
-/** Validates and copies a host's secrets. The preferred secret comes first. */
+/** Validates and copies a host's secrets. Keeps their order, which is the order of preference. */
 export function sharedKeys(
   secret: string | Uint8Array | readonly (string | Uint8Array)[] | undefined,
 ): readonly SharedKey[] {
@@ -31,7 +33,8 @@ export function sharedKeys(
     if (typeof each === 'number') {
       throw new QuorateError('INVALID_OPTIONS', 'a secret is a string or bytes, not a number')
     }
-    // Copy the bytes, because the caller may zero its secret later. `slice` on a Buffer would only return a view.
+    // Copy the bytes, because the caller may later overwrite its secret with zeros. Do not use
+    // `slice`, which returns a view if the secret is a Buffer.
     const bytes = typeof each === 'string' ? new TextEncoder().encode(each) : new Uint8Array(each)
     if (bytes.length < SECRET_BYTES_MIN) {
       throw new QuorateError(
@@ -43,7 +46,7 @@ export function sharedKeys(
   })
 }
 
-/** The proof of one role over the hellos of both sides. */
+/** Computes the proof with which the dialer or the acceptor shows that it knows `key`. */
 export function proofOf(
   key: SharedKey,
   role: 'dialer' | 'acceptor',
@@ -58,7 +61,10 @@ export function sameProof(given: Uint8Array, expected: Uint8Array): boolean {
   return given.length === PROOF_BYTES && timingSafeEqual(given, expected)
 }
 
-/** Authenticates one direction of one connection. Tags cover a sequence number, so reordered or replayed messages fail. */
+/**
+ * Creates or verifies the authentication tags for one direction of one connection. Each tag also
+ * covers the message's sequence number, so a reordered or replayed message fails verification.
+ */
 export class Seal {
   readonly #key: Uint8Array
   readonly #count = new Uint8Array(8)
@@ -77,13 +83,16 @@ export class Seal {
     ])
   }
 
-  /** Writes the tag of the next message into its last bytes. */
+  /**
+   * Computes the tag of an outgoing message, and writes it into the message's last `TAG_BYTES`
+   * bytes. The caller must have reserved those bytes.
+   */
   write(message: Uint8Array): void {
     const body = message.subarray(0, message.length - TAG_BYTES)
     message.set(this.#next(body), body.length)
   }
 
-  /** Verifies that a message has the tag expected next, and advances the sequence number. */
+  /** Verifies the tag of the next incoming message, and advances the sequence number. */
   check(message: Uint8Array): boolean {
     if (message.length <= TAG_BYTES) return false
     const end = message.length - TAG_BYTES

@@ -1,12 +1,13 @@
-// The send queue of one connection: two lanes that share one size limit. A frame that does not fit is refused immediately.
-// An accepted frame is lost only if the connection is lost.
+// The send queue of one connection. It has two lanes that share one size limit: `bulk` for
+// snapshots and `fast` for all other frames. A frame that does not fit is refused immediately. An
+// accepted frame is lost only if the connection is lost.
 import type { Lane } from '@quorate/core'
 import { BATCH_FRAMES_MAX, framedBytes, writeFrame } from './batch.ts'
 
 /** Memory overhead charged for each queued frame, in bytes. */
 const FRAME_COST = 64
 
-/** First in, first out, with O(1) `shift` however long it gets. */
+/** A first-in, first-out queue of frames. Removing the first frame takes amortised O(1) time. */
 class Fifo {
   #frames: (Uint8Array | undefined)[] = []
   #head = 0
@@ -44,7 +45,7 @@ function zeros(bytes: number): Uint8Array<ArrayBuffer> {
   return new Uint8Array(bytes)
 }
 
-/** The lanes of one connection. */
+/** Holds the frames that are waiting to be written to one connection. */
 export class SendQueue {
   readonly #fast = new Fifo()
   readonly #bulk = new Fifo()
@@ -53,9 +54,10 @@ export class SendQueue {
   readonly #allocate: (bytes: number) => Uint8Array<ArrayBuffer>
 
   /**
-   * @param allocate - allocates a message, which is then overwritten completely. The default fills it
-   * with zeros, which costs a pass over it
-   * @param lowBytes - while the queue holds at most this many bytes, it accepts a frame of any size
+   * @param allocate - allocates the buffer for a message. The buffer is overwritten completely, so
+   *   a custom allocator can save time by not filling it with zeros.
+   * @param lowBytes - while the queue holds at most this many bytes, it accepts a frame even if the
+   *   total then exceeds `bytesMax`
    */
   constructor(bytesMax: number, allocate: typeof zeros = zeros, lowBytes = 0) {
     this.#lowBytes = lowBytes
@@ -74,9 +76,9 @@ export class SendQueue {
   }
 
   /**
-   * Adds a frame, or refuses it if the queue is full. Bulk frames may fill half of the queue, so
-   * that there is always space for the fast lane. Each queued frame counts some extra bytes, so
-   * that the number of empty ones is limited too.
+   * Adds a frame, or returns false if the queue is full. Bulk frames may fill only half of the
+   * queue, which leaves space for the fast lane. Each frame is charged `FRAME_COST` extra bytes, so
+   * that even empty frames cannot accumulate without limit.
    */
   offer(frame: Uint8Array, lane: Lane): boolean {
     const held = this.heldBytes
@@ -96,8 +98,11 @@ export class SendQueue {
   }
 
   /**
-   * Removes frames from a lane and encodes them as one message: fast frames up to `bytesTarget`, or one bulk frame. Reserves
-   * `before` bytes at the start and `after` bytes at the end for the caller. The lane must not be empty.
+   * Removes frames from a lane and encodes them as one message. The lane must not be empty.
+   *
+   * From the bulk lane, takes one frame. From the fast lane, takes as many frames as fit in
+   * `bytesTarget`, but at least one. The message has `before` bytes at the start and `after` bytes
+   * at the end for the caller to fill in.
    */
   take(lane: Lane, bytesTarget: number, before: number, after: number): Uint8Array<ArrayBuffer> {
     const fifo = lane === 'fast' ? this.#fast : this.#bulk

@@ -1,9 +1,9 @@
-// All WebSockets of one owner, from their creation until the system has released them, so that
-// `close` can ensure that none is left.
+// Tracks every WebSocket of a transport or listener until the socket has fully closed. This lets
+// the transport or listener shut down without leaving a socket open.
 import { WebSocket } from 'ws'
 import type { Clock } from '@quorate/core'
 
-/** Time allowed for the close handshake before the socket is destroyed. */
+/** Time allowed for the WebSocket closing handshake before the socket is destroyed. */
 const GOODBYE_MS = 1_000
 
 /** A set of sockets. Each socket is removed when it closes. */
@@ -23,7 +23,10 @@ export class Sockets {
     })
   }
 
-  /** Closes all sockets and waits for them. Destroys the remaining sockets after a timeout, or when `signal` is aborted. */
+  /**
+   * Closes all sockets and waits until they have closed. Destroys any sockets that are still open
+   * after `GOODBYE_MS`, or when `signal` is aborted.
+   */
   async drain(clock: Clock, code: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#open.size === 0) return
     const destroy = (): void => {

@@ -1,11 +1,14 @@
-// Limits warnings about unauthenticated connections, so that these cannot fill a disk with log
-// lines.
+// Rate-limits warnings about rejected connections, so that unauthenticated callers cannot fill the
+// disk with log lines.
 import type { Clock, LogFields, Logger } from '@quorate/core'
 
 const WINDOW_MS = 10_000
 const LINES_MAX = 10
 
-/** Warns, at most ten times in ten seconds; the next line contains the number of omitted ones. */
+/**
+ * Returns a function that logs at most ten warnings in ten seconds, and drops the rest. The next
+ * warning that is logged gives the number of dropped warnings in its `leftOut` field.
+ */
 export function sparseWarnings(
   clock: Clock,
   logger: Logger,

@@ -1,11 +1,15 @@
-// Mutual TLS between hosts: the host name of a certificate, and the requirements of both roles.
+// Mutual TLS between hosts. Builds the TLS options for accepting and for dialing connections, and
+// checks that a certificate belongs to the expected host.
 import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { DetailedPeerCertificate, PeerCertificate, TlsOptions, TLSSocket } from 'node:tls'
 import { QuorateError, type ClusterId, type NodeId } from '@quorate/core'
 import type { PeerTlsOptions } from './options.ts'
 
-/** TLS options for accepting peers: TLS 1.3, a client certificate from a trusted CA, and no session resumption. */
+/**
+ * Returns the TLS options for accepting peers. They require TLS 1.3 and a client certificate from a
+ * trusted CA.
+ */
 export function acceptorTls(options: PeerTlsOptions): TlsOptions {
   const { identify: _identify, ...certificates } = options
   return {
@@ -13,7 +17,8 @@ export function acceptorTls(options: PeerTlsOptions): TlsOptions {
     requestCert: true,
     rejectUnauthorized: true,
     minVersion: 'TLSv1.3',
-    // A resumed session would accept peers that a new check would refuse.
+    // Disable session resumption. A resumed session skips certificate verification, so it could
+    // admit a peer whose certificate has become invalid.
     secureOptions: constants.SSL_OP_NO_TICKET,
   }
 }
@@ -28,7 +33,8 @@ export function speaksFor(
   try {
     if (identify !== undefined) return identify(certificate) === host
   } catch {
-    // The remote side chooses the certificate, so an error in `identify` must not crash this process.
+    // Refuse the certificate if `identify` throws. The remote side chooses the certificate, and
+    // must not be able to crash this process with one that `identify` cannot handle.
     return false
   }
   const names = alternativeNames(certificate)
@@ -38,7 +44,8 @@ export function speaksFor(
 }
 
 /**
- * Checks that the certificate of an accepted socket belongs to the host that the peer names.
+ * Checks that the certificate of an incoming connection belongs to `host`, the ID that the peer
+ * claims.
  *
  * @throws QuorateError `UNAUTHORIZED`
  */
@@ -49,7 +56,8 @@ export function checkCertificate(
   identify: PeerTlsOptions['identify'],
 ): void {
   const secure = socket as Partial<TLSSocket>
-  // A server supplied by the caller may accept connections without a verified certificate, so check for one here.
+  // An HTTP server passed as `listen.server` may accept connections without a verified certificate,
+  // so check the verification result here.
   if (secure.authorized !== true || secure.getPeerCertificate === undefined) {
     throw new QuorateError('UNAUTHORIZED', 'the peer presented no certificate from a trusted CA')
   }
@@ -57,7 +65,10 @@ export function checkCertificate(
   if (!speaksFor(certificate, cluster, host, identify)) throw notTheirs(certificate, host)
 }
 
-/** TLS options for dialing a peer. The certificate must belong to `host`, regardless of the dialed address. */
+/**
+ * Returns the TLS options for dialing a peer. The peer's certificate must belong to `host`,
+ * regardless of the dialed address.
+ */
 export function dialerTls(
   options: PeerTlsOptions,
   cluster: ClusterId,
@@ -83,6 +94,8 @@ function notTheirs(
 
 function alternativeNames(certificate: PeerCertificate): readonly string[] {
   const text = certificate.subjectaltname ?? ''
-  // Node quotes a name that could be misread as several names. No host name needs quoting, so ignore the whole list.
+  // Node puts a name in quotes if it contains special characters, such as a comma. Splitting the
+  // list could then turn part of that name into a forged entry. A valid host ID never needs quotes,
+  // so ignore the whole list if it contains any.
   return text.includes('"') ? [] : text.split(', ')
 }

@@ -1,8 +1,9 @@
-// A TLS handshake of a host with itself, in memory. It is synchronous, because `reload` is.
+// Tests certificates by running both sides of a TLS handshake in memory. The test must be
+// synchronous, because its caller, the transport's `reload` method, is synchronous.
 import { Duplex } from 'node:stream'
 import { connect, createSecureContext, TLSSocket, type SecureContextOptions } from 'node:tls'
 
-/** What the dialing side has seen. */
+/** What the TLS client in a trial handshake learned about the server's certificate. */
 export interface Trial {
   /** The certificate's expiry date, as OpenSSL prints it. */
   readonly validTo: string
@@ -10,7 +11,9 @@ export interface Trial {
   readonly isTrusted: boolean
 }
 
-/** Runs a TLS handshake with `options` on both sides. Returns `undefined` if the handshake fails. */
+/**
+ * Runs a TLS handshake with `options` on both sides. Returns `undefined` if the handshake fails.
+ */
 export function trialHandshake(options: SecureContextOptions): Trial | undefined {
   const secureContext = createSecureContext({ ...options, minVersion: 'TLSv1.3' })
   const written: [to: Duplex, bytes: Buffer][] = []
@@ -36,7 +39,9 @@ export function trialHandshake(options: SecureContextOptions): Trial | undefined
     trial = { validTo: dialer.getPeerCertificate().valid_to, isTrusted: dialer.authorized }
   })
   for (const socket of [acceptor, dialer]) socket.on('error', () => {})
-  // Responses are appended to `written` during the loop. Emit 'data' directly, since `push` would deliver in a later tick.
+  // Deliver each write to the other side. That side's response is appended to `written`, so the
+  // loop runs until the handshake ends. Emit 'data' directly, because `push` would deliver the
+  // bytes asynchronously.
   for (const [to, bytes] of written) to.emit('data', bytes)
   for (const socket of [acceptor, dialer]) socket.destroy()
   return trial

@@ -25,11 +25,14 @@ export function checkUsable(options: SecureContextOptions): void {
 }
 
 /**
- * Rejects an empty or truncated `ca`, `cert` or `key`. Node treats an empty value as absent, and skips a truncated CA
- * certificate. Open connections survive a reload, so the mistake would otherwise show only on a reconnect.
+ * Rejects an empty or truncated `ca`, `cert` or `key` in a reload. Node silently ignores an empty
+ * value or a truncated CA certificate. Open connections survive a reload, so without this check the
+ * mistake would go unnoticed until the next reconnect.
  *
- * @throws QuorateError `INVALID_OPTIONS` if a value that was complete in `first` is incomplete, or no key matches a
- * certificate
+ * @param first - the options given at startup
+ * @param next - the options given to the reload
+ * @throws QuorateError `INVALID_OPTIONS` if a value is complete in `first` but not in `next`, or if
+ *   no key matches a certificate
  */
 export function checkComplete(first: SecureContextOptions, next: SecureContextOptions): void {
   for (const name of ['ca', 'cert', 'key'] as const) {
@@ -40,11 +43,13 @@ export function checkComplete(first: SecureContextOptions, next: SecureContextOp
 }
 
 /**
- * Compares trial handshakes with `current` and `next`. A problem that `current` already has does not fail the reload.
+ * Checks that the `next` certificates can replace the `current` certificates, by running an
+ * in-memory TLS handshake with each set. A problem is ignored if `current` already has it.
  *
- * @param hasOwnPort - if false, the host may only ever connect to a proxy that requests no certificate
- * @returns a warning, if the problem matters only when peers verify the certificate and that is not known
- * @throws QuorateError `INVALID_OPTIONS` if no new connection could be opened
+ * @param hasOwnPort - whether the transport listens on a port of its own. If it does not, its
+ *   certificate may never be used, for example if it only dials a proxy that requests none.
+ * @returns a warning if the certificate is missing or expired and `hasOwnPort` is false
+ * @throws QuorateError `INVALID_OPTIONS` if new connections would fail with `next`
  */
 export function checkReplacement(
   current: SecureContextOptions,
@@ -61,7 +66,8 @@ export function checkReplacement(
       'no TLS handshake succeeds with them; give cert and key, or pfx, with a key of a type that TLS 1.3 supports here, such as ECDSA P-256 or RSA',
     )
   }
-  // If the host started with its CAs in `pfx`, `checkComplete` has no `ca` to compare with, so check `ca` here.
+  // `checkComplete` misses a truncated `ca` if the host started without `ca`, for example with its
+  // CA certificates inside `pfx`. Detect that case here.
   const lacksAuthorities = hasIncompleteCa(next) && !hasIncompleteCa(current)
   if (lacksAuthorities && before.isTrusted && !after.isTrusted) {
     throw unusable('ca is empty or cut off; give the whole file')
@@ -76,7 +82,10 @@ function hasIncompleteCa({ ca }: SecureContextOptions): boolean {
   return ca !== undefined && !isComplete(ca)
 }
 
-/** Tolerates unreadable certificates, because a reload before `start` finds the current ones unchecked. */
+/**
+ * Runs a trial handshake with the current certificates, and returns `undefined` if it fails. The
+ * certificates may even be unreadable, because `reload` can run before `start` has checked them.
+ */
 function trialOfCurrent(current: SecureContextOptions): Trial | undefined {
   try {
     return trialHandshake(current)
@@ -85,7 +94,10 @@ function trialOfCurrent(current: SecureContextOptions): Trial | undefined {
   }
 }
 
-/** Uses the system clock, as TLS does, rather than the host's configured clock. */
+/**
+ * Whether the certificate has expired. Like TLS itself, this check uses the system clock and not
+ * the host's configured clock.
+ */
 function hasExpired({ validTo }: Trial): boolean {
   return systemClock().wallNow() > Date.parse(validTo)
 }
@@ -94,7 +106,11 @@ function unusable(reason: string): QuorateError {
   return new QuorateError('INVALID_OPTIONS', `the certificates cannot be used: ${reason}`)
 }
 
-/** @throws QuorateError `INVALID_OPTIONS` if no key matches a certificate */
+/**
+ * Checks that a private key in `options` belongs to one of the certificates.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` if no key matches a certificate
+ */
 export function checkKey(options: SecureContextOptions): void {
   if (lacksItsKey(options)) {
     throw unusable(WRONG_KEY)
@@ -102,10 +118,11 @@ export function checkKey(options: SecureContextOptions): void {
 }
 
 /**
- * {@link checkKey} for the start of a host. A host without its own port may never use the key, because a joined server has
- * its own key and a proxy may not request a certificate.
+ * Like {@link checkKey}, but used when the transport starts. A mismatch is an error only if the
+ * transport listens on a port of its own. Without such a port, the key may never be used: an HTTP
+ * server supplied by the caller has its own key, and a dialed proxy may not request a certificate.
  *
- * @returns the problem as a warning, if the host has no port of its own
+ * @returns a warning if no key matches a certificate and `hasOwnPort` is false
  */
 export function checkFirstKey(
   options: SecureContextOptions,
@@ -117,8 +134,9 @@ export function checkFirstKey(
 }
 
 /**
- * Whether no key matches a certificate. Node only compares keys of the same type, so it accepts an RSA key with an ECDSA
- * certificate.
+ * Returns true if none of the private keys belongs to any of the certificates. Node detects such a
+ * mismatch only if the key and the certificate are of the same type. For example, it accepts an RSA
+ * key with an ECDSA certificate.
  */
 function lacksItsKey({ cert, key, passphrase, pfx }: SecureContextOptions): boolean {
   if (!cert || !key || pfx) return false

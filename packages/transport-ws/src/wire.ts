@@ -1,10 +1,11 @@
-// The messages of the peer protocol, one per WebSocket message. Decoding checks every length before it allocates memory, and
-// rejects with MALFORMED any input that the encoders cannot produce.
+// Encodes and decodes the messages of the peer protocol. Each protocol message is one WebSocket
+// message. The decoder checks every length before it allocates memory, and throws MALFORMED for any
+// input that the encoders cannot produce.
 import { ByteReader, ByteWriter, isId, QuorateError, type ErrorCode } from '@quorate/core'
 
 /** Version of this protocol. Hosts with a different version are refused. */
 const PROTOCOL_VERSION = 1
-/** Bytes of a nonce, an instance, a key's name and a proof. */
+/** Sizes of the fixed-length fields of {@link Hello}, in bytes. */
 export const NONCE_BYTES = 32
 export const INSTANCE_BYTES = 8
 export const KEY_NAME_BYTES = 8
@@ -22,41 +23,50 @@ export const kind = {
   proof: 2,
   accept: 3,
   refuse: 4,
-  /** Frames of the fast lane. */
+  /** A batch of frames from the fast lane, which carries consensus messages and calls. */
   fast: 16,
-  /** One frame of the bulk lane, to be confirmed. */
+  /** One frame from the bulk lane, which carries snapshots. The receiver must acknowledge it. */
   bulk: 17,
-  /** The bulk frame has arrived; the next may come. */
+  /** Acknowledges a bulk frame, which allows the peer to send the next bulk frame. */
   bulkArrived: 18,
 } as const
 
 /** Added to the kind byte of a message that ends with an authentication tag. */
 export const SEALED = 64
 
-/** The introduction of one side. The acceptor's hello answers the dialer's. */
+/**
+ * The first handshake message of each side. The dialer (the host that opened the connection) sends
+ * its hello first, and the acceptor responds with its own hello.
+ */
 export interface Hello {
   readonly cluster: string
-  /** The sender. */
+  /** The sender's host ID. */
   readonly from: string
-  /** The intended receiver. */
+  /** The host ID of the intended receiver. */
   readonly to: string
   readonly wireVersion: number
-  /** Random for each start of the transport: identifies restarts of a host. */
+  /** A random ID that the sender generates each time it starts. A new ID reveals a restart. */
   readonly instance: Uint8Array
   readonly nonce: Uint8Array
-  /** ID of the sender's storage; empty if it gave none. */
+  /** ID of the sender's storage, or the empty string if the sender has none. */
   readonly store: string
-  /** Increases with each start of the sender on that storage; 0 if it gave none. */
+  /** How many times the sender has opened its storage, or 0 if the sender does not count this. */
   readonly epoch: number
   /** Whether the sender declares that it has lost its previous storage. */
   readonly rejoin: boolean
-  /** Names of the sender's secrets. The acceptor's hello names only the secret that it chose. */
+  /**
+   * Fingerprints of the sender's shared secrets. The dialer lists all its secrets, and the acceptor
+   * lists only the secret that it chose from them.
+   */
   readonly keys: readonly Uint8Array[]
-  /** The acceptor's proof that it holds the secret it chose; empty otherwise. */
+  /**
+   * The acceptor's proof that it knows the chosen secret. Empty in the dialer's hello, and if no
+   * secret is used.
+   */
   readonly proof: Uint8Array
 }
 
-/** Why a handshake ended. */
+/** Why a handshake failed. */
 export interface Refusal {
   readonly code: ErrorCode
   readonly reason: string
@@ -110,7 +120,8 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
 /**
  * Reads a message of the handshake.
  *
- * @throws QuorateError `MALFORMED`, or `WIRE_VERSION_MISMATCH` for a hello of another protocol
+ * @throws QuorateError `MALFORMED`, or `WIRE_VERSION_MISMATCH` if a hello has a different protocol
+ *   version
  */
 export function decodeHandshake(bytes: Uint8Array): HandshakeMessage {
   if (bytes.length > HANDSHAKE_BYTES_MAX) throw malformed('a handshake message over its limit')
@@ -193,9 +204,12 @@ function proofOf(reader: ByteReader): Uint8Array {
   return proof
 }
 
-/** Makes untrusted text safe to log, by truncating it and escaping everything but printable ASCII. */
+/**
+ * Makes untrusted text safe to log. Truncates the text, and escapes every character that is not
+ * printable ASCII.
+ */
 export function printable(text: string): string {
-  // Escapes characters that could forge a line, move a cursor or change the direction of text.
+  // Other characters could forge a log line, move a terminal's cursor or reverse the text.
   return shortened(text).replace(
     /[^\x20-\x7e]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
