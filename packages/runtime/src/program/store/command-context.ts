@@ -1,4 +1,4 @@
-// What a command, or the migration of a record, gets as `this`.
+// Builds the object that a command, or the migration of a record, receives as `this`.
 import { QuorateError } from '@quorate/core'
 import { emptyLike } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
@@ -10,34 +10,49 @@ import { FAILURES_ID, neverDue } from './timers/stored-timers.ts'
 import type { StoredTimer, StoredTimers } from './timers/stored-timers.ts'
 import type { StoredTask } from './tasks/stored-task.ts'
 
-/** What a function can change: the root of a shard with `initial`, or one record with `perKey`. */
+/**
+ * The data that one command or migration can change. In a store with `initial`, this is the whole
+ * shard. In a store with `perKey`, it is one record.
+ */
 export interface Scope {
   state?: Container | undefined
   timers?: StoredTimers | undefined
 }
 
-/** The part of a function's context that depends on the form of the state. */
+/** The parts of `this` that differ between a store with `initial` and a store with `perKey`. */
 export interface Target {
   readonly exists?: boolean
-  /** The key that new timers store. A record's timers need none. */
+  /**
+   * The key to save in each new timer or task, in a store with `initial`. It is absent with
+   * `perKey`, where a timer is stored inside the record of its key.
+   */
   readonly timerKey?: string | undefined
   readonly delete: () => void
 }
 
-/** One run of a function. */
+/** Describes one execution of a command or migration. */
 export interface Run {
-  /** The scope that the function changes: a draft, or a copy in the migration of a record. */
+  /**
+   * The data that the function changes. A command gets a draft, which is a proxy that records the
+   * changes. The migration of a record gets a plain copy.
+   */
   readonly scope: Scope
   readonly user: string | undefined
   readonly key: string | undefined
   readonly shard: number
   readonly target: Target
   readonly now: () => number
-  /** Absent in a migration whose result is not stored. */
+  /**
+   * Generates the UUIDs of new timers and tasks. It is absent if the result of a migration is
+   * discarded, as in a query.
+   */
   readonly identities?: Identities
 }
 
-/** Creates the `this` of a function. Its methods are closures, so that the function can destructure `this`. */
+/**
+ * Creates the `this` of a command or migration. The methods are closures, so they also work if the
+ * application destructures `this`.
+ */
 export function commandContext({ commands }: Program, run: Run): object {
   const { scope, user, key, shard, target, now, identities } = run
   const store = (id: string, timer: StoredTimer | StoredTask): void => {
@@ -73,12 +88,12 @@ export function commandContext({ commands }: Program, run: Run): object {
   }
 }
 
-/** The timers of a scope, for writing. Creates the member `timers` if a record does not have it yet. */
+/** Returns `scope.timers` for writing, and first creates that object if it is missing. */
 export function timersOf(scope: Scope): StoredTimers {
   return (scope.timers ??= emptyLike({}) as StoredTimers)
 }
 
-/** What `this.now()` throws while the time is unknown. */
+/** The error that `this.now()` throws while this host does not know the cluster's time. */
 export function unknownTimeError(): QuorateError {
   const message = 'the hosts do not agree on the time yet; check their clocks'
   return new QuorateError('UNAVAILABLE', message)

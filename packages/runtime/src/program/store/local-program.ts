@@ -1,4 +1,5 @@
-// Runs a program without a replica, for tests of applications. Each batch is applied at once, as if it had been committed.
+// Runs one shard of a store without replication, for tests of applications. Changes are applied
+// immediately, as if a consensus group had committed them.
 import type { Clock, Random } from '@quorate/core'
 import { Batch } from '../batches/batch.ts'
 import { encodeEntry, lineOf } from '../state/entries.ts'
@@ -11,11 +12,17 @@ import type { Placement } from '../state/placement.ts'
 
 export interface LocalContext {
   readonly clock: Clock
-  /** Shared by all shards, whose tasks would otherwise get equal idempotency keys. */
+  /**
+   * All shards must share this generator. With equally seeded generators of their own, different
+   * shards would give their tasks the same idempotency keys.
+   */
   readonly random: Random
   readonly placement: Placement
   onChange(): void
-  /** Called when a timer's command or a record's migration has thrown, since neither has a caller to receive the error. */
+  /**
+   * Called when a timer's command or a record's migration throws, because no caller would receive
+   * that error.
+   */
   onFailure(thrown: unknown): void
 }
 
@@ -31,12 +38,12 @@ export class LocalProgram {
     this.#apply(this.machine.declaration)
   }
 
-  /** Failed timers and tasks can be retried, as in a cluster of current hosts. */
+  /** Failed timers and tasks are always kept for a retry, as in a fully upgraded cluster. */
   keepsWork(): boolean {
     return true
   }
 
-  /** Returns the response to a request in JSON. */
+  /** Runs a request and returns its response. Both are JSON strings. */
   run(request: string, nowMs?: number): string {
     return this.#inBatch((batch) => batch.run(JSON.parse(request) as BatchRequest), nowMs)
   }
@@ -46,7 +53,10 @@ export class LocalProgram {
     for (const { id, key } of due) this.#inBatch((batch) => batch.fire(id, key))
   }
 
-  /** Returns a copy that has been restored from a snapshot, and migrated to `program`. */
+  /**
+   * Simulates a deployment: restores a snapshot of this shard into a new `LocalProgram` that runs
+   * `program`, migrates the data, and returns the new instance.
+   */
   async upgraded(program: Program): Promise<LocalProgram> {
     const next = new LocalProgram(program, this.#context)
     const { machine } = next

@@ -1,5 +1,8 @@
-// The tables of callers as a batch sees them: the applied rows, and those that the batch has written. Rows are written
-// only after a function has ended, so they never need a rollback.
+// A view of the caller tables (see `caller-tables.ts`) for one batch of commands. It overlays the
+// committed rows with the rows that the batch has written so far.
+//
+// A row is written only after its command has ended, so rolling back a failed command never has to
+// undo a row.
 import { footprint } from '../../../json/values.ts'
 import type { BatchWrites } from '../../batches/batch-writes.ts'
 import type { Step } from '../../state/entries.ts'
@@ -9,7 +12,10 @@ import type { CallerTables, Row, Table } from './caller-tables.ts'
 export class CallerRows {
   readonly #tables: CallerTables
   readonly #writes: BatchWrites
-  /** The rows that this batch has written. One map serves both tables, because they have no id in common. */
+  /**
+   * The rows that this batch has written, by id. One map serves both tables, because a receipt and
+   * a charge never have the same id.
+   */
   readonly #rows = new Map<string, Row>()
   readonly #bytesByUser = new Map<string | null, number>()
   readonly #chargesByKey = new Map<string | null, Set<string>>()
@@ -36,7 +42,10 @@ export class CallerRows {
     return this.#chargesByKey.has(key) || this.#tables.chargesOn(key) !== undefined
   }
 
-  /** The ids of the charges on a key. The result may contain duplicates, and the ids of deleted rows. */
+  /**
+   * Returns the ids of the rows in `charges` that belong to a key. The result may contain
+   * duplicates and the ids of deleted rows.
+   */
   chargesOn(key: string | null): string[] {
     return [...(this.#tables.chargesOn(key) ?? []), ...(this.#chargesByKey.get(key) ?? [])]
   }

@@ -1,6 +1,11 @@
-// What a shard stores about its callers (ADR 105): a receipt for each idempotency key, and the bytes that end users are
-// charged for. Both tables are members of the tree, so they count toward the quota and travel in snapshots. They are
-// created with the first row, because release 0.4.0 cannot read them.
+// The two tables in which a shard stores data about its callers (ADR 105):
+//
+// - `receipts` holds the response to each command that had an idempotency key.
+// - `charges` holds the number of bytes that each user has added to each record.
+//
+// Both tables are part of the shard's replicated JSON tree, so they count toward the quota and are
+// included in snapshots. They are created only when the first row is written, because release 0.4.0
+// cannot read a snapshot that contains them.
 import type { Clock, Unsubscribe } from '@quorate/core'
 import type { Tree } from '../../../json/tree.ts'
 import { emptyLike, footprint } from '../../../json/values.ts'
@@ -12,16 +17,22 @@ const ROWS_PER_TURN = 8_192
 export const TABLES = ['receipts', 'charges'] as const
 export type Table = (typeof TABLES)[number]
 
-/** Maps the format of a snapshot without the caller tables to the format with them. */
+/** Maps each snapshot format number to the number of the same format with the caller tables. */
 const FORMAT_WITH_TABLES: Readonly<Record<number, number>> = { 2: 4, 3: 5 }
 
-/** The first response to a command with an idempotency key. Expiries are whole minutes, in milliseconds since 1970. */
+/**
+ * The stored response to a command with an idempotency key. `digest` is a hash of the command's
+ * name and arguments. `expiresAt` is in milliseconds since 1970, rounded up to a whole minute.
+ */
 export type Receipt = readonly [expiresAt: number, digest: string, response: string]
 
-/** A receipt or a number of bytes; `null` deletes the row. */
+/** The value of a row: a receipt, or a charge in bytes. `null` means that there is no row. */
 export type Row = Receipt | number | null
 
-/** The id of a row is this tuple as JSON. A `null` key stands for the whole shard, and a `null` user for a host. */
+/**
+ * The id of a row is this tuple, encoded as JSON. A `null` key stands for the whole shard. A `null`
+ * user stands for callers without a user name, such as hosts.
+ */
 export type RowId = readonly [key: string | null, user: string | null, idempotencyKey?: string]
 
 export function rowId(...parts: RowId): string {
@@ -32,14 +43,17 @@ export function partsOf(id: string): RowId {
   return JSON.parse(id) as RowId
 }
 
-/** What a row counts toward the limit of its user. */
+/**
+ * Returns the bytes that a row counts toward its user's storage limit. A charge counts its value,
+ * and a receipt counts its own size.
+ */
 export function chargeOf(id: string, row: Row): number {
   return typeof row === 'number' ? row : footprint({}, id, row ?? undefined)
 }
 
-/** The tables of one tree, and what a replica derives from them. */
+/** The caller tables of one shard, with the in-memory indexes that each replica builds on them. */
 export class CallerTables {
-  /** What the receipts count toward the quota. */
+  /** The total size of all receipts, which counts toward the quota. */
   receiptBytes = 0
   protected readonly tree: Tree
   readonly #bytesByUser = new Map<string | null, number>()
@@ -56,12 +70,12 @@ export class CallerTables {
     return this.tree.root['receipts'] !== undefined
   }
 
-  /** When the first receipt expires; `Infinity` without any. */
+  /** The earliest expiry time of any receipt, or `Infinity` if there are no receipts. */
   get nextExpiry(): number {
     return (this.#nextExpiry ??= Math.min(...this.#receiptsByExpiry.keys()))
   }
 
-  /** The ids of some receipts that have expired. */
+  /** Returns the ids of expired receipts. One call may return only the oldest of them. */
   expired(nowMs: number): Iterable<string> {
     return (this.nextExpiry <= nowMs && this.#receiptsByExpiry.get(this.nextExpiry)) || []
   }
@@ -74,28 +88,34 @@ export class CallerTables {
     return this.#bytesByUser.get(user) ?? 0
   }
 
-  /** The ids of the charges for a record, or for a shared state. */
+  /** Returns the ids of the charges for one record or, if `key` is `null`, for the whole shard. */
   chargesOn(key: string | null): ReadonlySet<string> | undefined {
     return this.#chargesByKey.get(key)
   }
 
-  /** The ids of a table, in no order. */
+  /** Iterates over the row ids of a table, in no particular order. */
   scan(table: Table): KeyScan {
     return this.tree.index.iterate((this.tree.root[table] ?? {}) as Container)
   }
 
-  /** Starts to read expired receipts from disk, unless they are already in memory. */
+  /**
+   * Starts to load expired receipts from disk, if necessary. Only the subclass that keeps the
+   * tables on disk has anything to load.
+   */
   loadDue(_nowMs: number): Promise<void> | undefined {
     return undefined
   }
 
-  /** The members of a snapshot that has the format `base` without the tables. */
+  /**
+   * Returns the properties to add to a snapshot: both tables, and the format number that indicates
+   * their presence. `base` is the snapshot's format number without the tables.
+   */
   save(base: number): object {
     const { receipts, charges } = this.tree.root
     return this.exist ? { format: FORMAT_WITH_TABLES[base], receipts, charges } : {}
   }
 
-  /** Reads the rows of a snapshot. */
+  /** Builds the indexes from the rows of a restored snapshot. */
   async load(clock: Pick<Clock, 'defer'>): Promise<void> {
     let count = 0
     for (const table of this.exist ? TABLES : []) {
@@ -112,7 +132,7 @@ export class CallerTables {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Applies a committed step. */
+  /** Applies a committed write of a row. A `null` row deletes it. */
   put(table: Table, id: string, row: Row): void {
     const { tree } = this
     if (!this.exist) for (const name of TABLES) tree.put(tree.root, name, emptyLike({}))
@@ -142,7 +162,10 @@ export class CallerTables {
   }
 }
 
-/** Adds an id to the set of a key, or removes it. A set that becomes empty is deleted. */
+/**
+ * Adds `id` to the set `sets.get(key)` if `isMember` is true, and removes it otherwise. A set that
+ * becomes empty is deleted from the map.
+ */
 export function setMember<Key>(
   sets: Map<Key, Set<string>>,
   key: Key,

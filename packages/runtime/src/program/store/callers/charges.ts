@@ -1,16 +1,18 @@
-// Counts the bytes that each end user has added to a record, or to a shared state.
+// Tracks how many bytes each end user has added to a record or, in a store with `initial`, to a
+// shard's state. That number is the user's charge, and it counts toward the user's storage limit.
 //
-// Nobody knows whose bytes a change removes. They are taken from the charge of the user who made the change, and then
-// from the largest charges. The charges never add up to more than the record, so deleting it releases them all.
+// When data shrinks, the store cannot tell which user had added the removed bytes. It reduces the
+// charge of the user who made the change first, and then the other charges, largest first. The
+// charges of a record never add up to more than its size, so deleting the record clears them all.
 import { QuorateError } from '@quorate/core'
 import type { CallRequest } from '../../calls/messages.ts'
 import type { CallerRows } from './caller-rows.ts'
 import { rowId } from './caller-tables.ts'
 
-/** The user of a command, timer or task. */
+/** The user who is charged for a command, timer or task, and that user's storage limit, if any. */
 export type Payer = Pick<CallRequest, 'user' | 'bytesMax'>
 
-/** @throws QuorateError `LIMIT_EXCEEDED` unless the user may add these bytes */
+/** @throws QuorateError `LIMIT_EXCEEDED` if adding `bytes` would exceed the user's storage limit */
 export function checkUserBytes(rows: CallerRows, { user, bytesMax }: Payer, bytes: number): void {
   if (bytesMax === undefined || bytes <= 0) return
   if (rows.bytesOf(user ?? null) + bytes <= bytesMax) return
@@ -19,8 +21,10 @@ export function checkUserBytes(rows: CallerRows, { user, bytesMax }: Payer, byte
 }
 
 /**
- * Records a change of size. Callers without a limit share one row, so that deleting their own data does not reduce a user's
- * charge.
+ * Updates the charges of `key` after its data has grown by `growth` bytes, which may be negative.
+ *
+ * Callers that have neither a storage limit nor a charge of their own are charged to one shared
+ * row. When they later delete that data, the shared row shrinks, and no end user is credited.
  */
 export function charge(rows: CallerRows, key: string | null, payer: Payer, growth: number): void {
   const isLimited = payer.bytesMax !== undefined

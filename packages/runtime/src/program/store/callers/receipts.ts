@@ -1,4 +1,5 @@
-// Runs a command once per idempotency key. Its receipt is in the same batch as its changes, so no state has only one of them.
+// Runs a command at most once per idempotency key. The response is stored in a receipt, and a retry
+// gets the stored response. The receipt is committed atomically with the command's changes.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isContainer } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
@@ -11,7 +12,10 @@ import type { Receipt } from './caller-tables.ts'
 const MINUTE_MS = 60_000
 const DEFAULT_WINDOW_MS = 24 * 60 * MINUTE_MS
 
-/** Returns the stored response, or runs the command. Throws if the time is unknown. */
+/**
+ * Returns the response stored for the idempotency key, or runs the command if there is none. Throws
+ * if this host does not know the cluster's time.
+ */
 export function invokeOnce(
   runner: CommandRunner,
   call: CallRequest,
@@ -25,7 +29,8 @@ export function invokeOnce(
     if (stored[1] !== digest) return conflict()
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
-  // The expiry time is written to the log, so replicas agree on it even if their definitions have different windows.
+  // The receipt stores its absolute expiry time, so all replicas agree on it even if their store
+  // definitions differ in `idempotencyWindowMs`.
   const { idempotencyWindowMs = DEFAULT_WINDOW_MS } = runner.machine.program
   const expiresAt = Math.ceil((nowMs + idempotencyWindowMs) / MINUTE_MS) * MINUTE_MS
   const response = runner.invoke('command', call, 0, (given) =>
@@ -36,16 +41,16 @@ export function invokeOnce(
 }
 
 /**
- * Whether a response gets a receipt. A command that has failed on a bug or a limit has changed nothing, and a retry may
- * succeed once the cause is corrected.
+ * Whether a response is stored in a receipt. Errors caused by a bug or by a limit are not stored:
+ * the command has changed nothing, and a retry may succeed once the cause is fixed.
  */
 function isFinal(response: string): boolean {
   return !isBugResponse(response) && !response.startsWith('{"error":{"name":"QuorateError"')
 }
 
 /**
- * The digest of a call's name and arguments. It ignores the order of object members, which many JSON libraries do not
- * preserve.
+ * Hashes a call's name and arguments. The hash ignores the order of object properties, because many
+ * JSON libraries do not preserve it.
  */
 function digestOf({ name, args }: CallRequest): string {
   const json = JSON.stringify([name, args], (_, value: unknown) =>

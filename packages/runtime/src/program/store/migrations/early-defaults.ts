@@ -1,19 +1,23 @@
-// Selects the new fields that a state gets before its migrations run. It gets all others afterwards (ADR 106).
+// Decides which new fields get their default values before the migrations run. All other new fields
+// get their defaults after the migrations (ADR 106).
 import type { Field } from '../../../json/new-fields.ts'
 import { migrationsAfter } from '../../program.ts'
 import type { Program } from '../../program.ts'
 
 /**
- * The fields that get their default before the migrations. Nested fields never do, since their parent may still have its old
- * meaning.
+ * Returns the fields that get their defaults before the migrations run. Nested fields are never
+ * included, because the object that contains them may still have its old meaning at that point.
  */
 export function earlyDefaults(program: Program, fields: readonly Field[]): readonly Field[] {
   return program.migrationDefaults === 'after' ? [] : fields.filter(([path]) => path.length === 0)
 }
 
 /**
- * The fields that get their default first, although a migration seems to test whether they are absent. Source text does not
- * show what helper functions do, so the result is good only for a warning.
+ * Finds a likely mistake: a migration tests whether a new field is absent, but the field gets its
+ * default before the migration runs. Returns the names of such fields.
+ *
+ * The check searches the source text of the migrations and cannot see into helper functions, so use
+ * the result only for a warning.
  */
 export function doubtfulDefaults(
   program: Program,

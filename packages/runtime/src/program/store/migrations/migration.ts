@@ -1,5 +1,9 @@
-// Computes the changes that bring a state to this host's version. Migration functions get a plain copy: a proxy for
-// each of a million records would block the host for many times as long.
+// Computes the changes that migrate the whole state of a shard to this host's version, in a store
+// with `initial`.
+//
+// Migration functions work on a plain copy, which is then compared with the original. Recording
+// their changes through proxies, as for commands, would block the host many times longer if the
+// state has a million objects.
 import type { Change } from '../../../json/changes.ts'
 import { diff } from '../../../json/diff.ts'
 import { addFields, missingFields, newFields } from '../../../json/new-fields.ts'
@@ -12,13 +16,19 @@ import type { Ledger } from '../../state/machine.ts'
 import { migrationsAfter, runMigration } from '../../program.ts'
 import { earlyDefaults } from './early-defaults.ts'
 
-/** A migration has thrown, has left a state that is not JSON, or has no space for its copy. */
+/**
+ * A migration has thrown or produced a state that is not JSON, or the quota has no space for the
+ * copy of the state.
+ */
 export class MigrationError extends Error {}
 
 /**
- * Yields batches of changes as JSON. An empty batch only lets the caller pause. The state must not change meanwhile.
+ * Yields the changes in groups, each change as a JSON string. An empty group only gives the caller
+ * a chance to pause. The state must not change until the generator has finished.
  *
- * @param limit - runs a migration function, at once or before the next step. Its error is thrown into the generator.
+ * @param limit - runs a migration function, under a time limit if there is one. It may run the
+ *   function immediately, or at any time before the generator is resumed. In the second case, the
+ *   caller must pass any error to the generator's `throw` method.
  */
 export function* migrationSteps(
   { machine, checkGrowth }: Pick<ProgramContext, 'machine' | 'checkGrowth'>,
@@ -34,7 +44,9 @@ export function* migrationSteps(
     return
   }
   try {
-    // Reserve space for a full copy, since a migration may add or delete a property in every object of the copy.
+    // Check that the copy fits the quota. Use `tree.footprint` rather than the smaller
+    // `tree.bytes`, which gives a discount for objects that have the same property names. The copy
+    // may lose that discount, because a migration may add or delete a property in every object.
     checkGrowth?.(tree.footprint)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
@@ -59,7 +71,8 @@ function addMissing(root: Container, fields: readonly Field[]): void {
 }
 
 /**
- * Copies a state without shared objects or prototypes. The next migration then sees what it would see if it were deployed
+ * Copies a state into the form that it would have after being stored: without prototypes, and with
+ * no object referenced twice. The next migration then gets the same input as if it were deployed
  * separately.
  */
 function* asStored(root: Container): Generator<readonly string[], Container> {

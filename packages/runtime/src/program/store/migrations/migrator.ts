@@ -1,7 +1,15 @@
-// Migrates a state to this host's version, once a majority of the voters runs that version.
+// Migrates a shard's state to this host's version of the store, once a majority of the voters runs
+// that version. To find out, the host surveys the members: it asks each for its version.
 //
-// The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
-// batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
+// In a store with `perKey`, the host only raises the shard's version, and the records are migrated
+// one by one afterwards. In a store with `initial`, the host migrates the whole state:
+//
+// 1. It commits a claim, which is a log entry that pauses the shard's commands.
+// 2. It runs the migrations on a copy of the state.
+// 3. It uploads the differences to the log, where they are applied atomically.
+//
+// The claim is not needed for safety, because an upload is ignored if the state has changed in the
+// meantime. Without the claim, however, that would happen to every large upload on a busy shard.
 import { QuorateError, isMember } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
@@ -26,41 +34,64 @@ import type { Run } from '../../limits/slow-functions.ts'
 import { stackOf } from '../../calls/stacks.ts'
 import { isStop, stoppedError } from '../../limits/time-limits.ts'
 
-/** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
+/**
+ * How long this host respects another host's claim that shows no progress. The limit depends on
+ * whether the claiming host is reachable. A slow migration can make its host seem unreachable, so
+ * the `unreachable` limit doubles each time a claim expires, up to the `reachable` limit.
+ */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
-/** The claim lasts longer for a large state, whose copy and migration function show no progress and block their host. */
+/**
+ * A claim gets one extra millisecond for this many bytes of state. Copying and migrating a large
+ * state takes long, and other hosts see no progress during that time.
+ */
 const CLAIM_BYTES_PER_MS = 20_000
-/** A failed migration is tried again after this long, since commands may have corrected the data. */
+/** A failed migration is retried after this delay, because commands may have corrected the data. */
 const RETRY_MS = 60_000
 const COMMIT_MS = 60_000
-/** After this many surveys (about ten seconds), a voter that is down no longer holds up a rolling restart. */
+/**
+ * If voters do not respond, a survey may not show whether a majority runs this host's version.
+ * After this many such surveys (about ten seconds), the host stops holding up a rolling restart.
+ */
 const SILENT_SURVEYS_MAX = 20
 /**
- * How often a host leaves the migration to a host with a lower id. In these three seconds or so, that host either announces a
- * slow migration or finishes a quick one.
+ * How many times a host defers the migration to a host with a lower id before it migrates the shard
+ * itself. This takes about three seconds, which is enough for the other host to finish a quick
+ * migration or to announce a slow one.
  */
 const DEFERRALS_MAX = 6
 
-/** A host migrates one state at a time, because each needs a copy. */
+/**
+ * One queue per host. A host migrates one shard at a time, because each migration holds a copy of
+ * the shard's state.
+ */
 const queues = new WeakMap<object, Exclusive>()
 
 export class Migrator {
   readonly #context: ProgramContext
-  /** The trial migration. A store with `initial` needs none, because a failed migration changes nothing there. */
+  /**
+   * The trial, a dry run of the migration on this host's records. A store with `initial` needs no
+   * trial, because a failed migration leaves its shard unchanged.
+   */
   readonly #trial: StoreTrial | undefined
   #failure: string | undefined
   #retryAtMs = 0
   #isMigrating = false
-  /** How often this host has left the migration to another. */
+  /** How many times this host has deferred the migration to another host. */
   #deferrals = 0
-  /** Whether the local state has caught up since the start. Until then, its version may be outdated. */
+  /**
+   * Whether this replica has caught up with the log since it started. Until it has, the version of
+   * its state may be out of date.
+   */
   #hasCaughtUp = false
-  /** Whether a survey has shown that only a minority of the voters runs this host's version. */
+  /** Whether a survey has shown that too few voters run this host's version to form a majority. */
   #isEarly = false
   #silentSurveys = 0
-  /** The revisions of the claims that this host has seen expire. */
+  /** The claims that this host has seen expire, each identified by the log index of its entry. */
   readonly #expired = new Set<LogIndex>()
-  /** The ledger when progress was last seen, and the time. */
+  /**
+   * The value of `machine.ledger` when the claim last made progress, and the time. Every uploaded
+   * page replaces the ledger object, so a different object means progress.
+   */
   #progress: readonly [unknown, number] = [undefined, 0]
 
   constructor(context: ProgramContext) {
@@ -69,18 +100,24 @@ export class Migrator {
     if (form.migrationEntry === 'raise' && program.version > 1) this.#trial = trialOf(context)
   }
 
-  /** Why the last migration or trial on this host has failed. */
+  /** The error message of the last migration or trial on this host, if it failed. */
   get failure(): string | undefined {
     if (this.heldAt !== undefined) return this.#trial?.failure
     return this.hasWork ? this.#failure : undefined
   }
 
-  /** The version that this host counts as until its trial has passed. */
+  /**
+   * The older version that this host reports until its trial has passed, so that the host does not
+   * count toward the majority for the new version. It is `undefined` afterwards.
+   */
   get heldAt(): number | undefined {
     return this.#trial?.heldAt(this.#context)
   }
 
-  /** Whether the first catch-up is still pending. A program of version 1 has no migration, and needs no catch-up. */
+  /**
+   * Whether this replica must still catch up with the log to learn if a migration is needed. This
+   * is never the case at version 1, which has no migration.
+   */
   get isCatchingUp(): boolean {
     return this.#context.machine.program.version > 1 && !this.#hasCaughtUp
   }
@@ -95,14 +132,20 @@ export class Migrator {
   }
 
   /**
-   * Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state.
-   * A host surveys the others only after its trial has passed, so it is always awaited until then.
+   * Whether a rolling restart must wait for this host before it restarts the next one. Until the
+   * shard is migrated, the next host may be the last that can serve the old version.
+   *
+   * The restart may continue if a survey shows that more hosts must be upgraded first, or if voters
+   * have not responded for too long. Surveys begin only after the trial has passed, so the restart
+   * always waits for the trial.
    */
   get isAwaited(): boolean {
     return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
   }
 
-  /** Whether a host is migrating the state, or running a slow command on it. */
+  /**
+   * Whether commands must pause, because a host is migrating the state or running a slow command.
+   */
   get isClaimed(): boolean {
     const { machine, host } = this.#context
     if (holderOf(this.#context) !== undefined) {
@@ -115,7 +158,8 @@ export class Migrator {
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
     const { revision } = machine.requireLedger()
-    // A host from which the shard has moved still responds, but can neither finish nor end its claim.
+    // If the shard has moved away from the claiming host, that host still responds, but can neither
+    // finish the migration nor release the claim. Treat it as unreachable.
     const { membership } = this.#context.replica.consensus()
     const limitMs =
       host.reachable(migrator) && isMember(membership, migrator)
@@ -126,7 +170,7 @@ export class Migrator {
     return !this.#expired.has(revision)
   }
 
-  /** Ends a claim that this host has left behind, and migrates if it is time. */
+  /** Releases any claim that this host has left behind, and migrates the shard if that is due. */
   async step(): Promise<void> {
     const { host } = this.#context
     if (!this.#hasCaughtUp) await this.#catchUp()
@@ -192,10 +236,11 @@ export class Migrator {
     const survey = await surveyMembers(this.#context)
     const majority = majorityVersion(this.#context, survey)
     this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
-    // A voter that has not responded may already be upgraded, and about to connect.
+    // Keep waiting for a voter that has not responded: it may be upgraded and about to connect.
     this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
     if (approvedVersion(this.#context, survey) < version || !this.#isWanted) return false
-    // Hosts that start a slow migration in different shards at once could block a majority, so the first host goes ahead.
+    // Let the eligible host with the lowest id migrate first. If several hosts started slow
+    // migrations of different shards at once, a majority of the hosts could be blocked.
     const isAhead = ([id, report]: [NodeId, Report]): boolean =>
       id < host.id && (report.heldAt ?? report.version) === version && report.failure === undefined
     return ![...survey].some(isAhead) || ++this.#deferrals > DEFERRALS_MAX
@@ -215,7 +260,10 @@ export class Migrator {
       throw stoppedError('its function', limits, 'migrationTimeoutMs')
   }
 
-  /** Raises the version of a shard with records. The records are migrated one by one afterwards. */
+  /**
+   * Raises the shard's version in a store with `perKey`. The records are migrated one by one
+   * afterwards.
+   */
   async #raiseVersion(): Promise<void> {
     const { machine, host, logFields } = this.#context
     const { version, initial } = machine.program
@@ -246,7 +294,7 @@ export class Migrator {
     }
   }
 
-  /** Resolves with whether the migrated state was applied. */
+  /** Runs the migrations and uploads their changes. Resolves with whether they were applied. */
   async #upload(from: Ledger): Promise<boolean> {
     const { version, initial } = this.#context.machine.program
     const upload = new Upload(this.#context, from.revision)
@@ -260,8 +308,8 @@ export class Migrator {
     }
     const last = JSON.stringify(['version', version, initial] satisfies Step)
     if (!(await upload.write(lineOf([last])))) return false
-    // Retry the commit. A slow migration may have cost this host its leadership, and should not have to run again because of
-    // that.
+    // A slow migration may have cost this host its leadership, which can make the commit fail.
+    // Retry only the commit, so that the migration does not have to run again.
     return retry(
       this.#context.host.clock,
       'the migration',

@@ -1,9 +1,12 @@
-// Decides whether a host's release may migrate a store with `perKey`, by a trial on all records of the host (ADR 106).
+// The trial of a store with `perKey`: before a host agrees to switch shards to a new version, it
+// runs the migration on copies of all its records (ADR 106). Until the trial has passed, the host
+// is counted as running the previous version, and does not report itself ready.
 //
-// The first shard that switches prevents a rollback, so there is one verdict for all local shards. Until the trial has
-// passed, the host counts as a host of the previous version, and is not ready.
+// One verdict covers all of the store's shards on the host, because the deployment cannot be rolled
+// back once any shard has switched.
 //
-// A shard without a host of the previous version serves nothing during the trial, so a long trial settles for a sample.
+// If no member of a shard runs the previous version, the shard serves no calls during the trial. A
+// long trial of such a shard therefore ends early if a sample of its records passes.
 import { membersOf } from '@quorate/core'
 import { applyBacklogOf } from '../../../lanes/apply-backlog.ts'
 import { stackOf } from '../../calls/stacks.ts'
@@ -16,22 +19,39 @@ import { passesSample, tryRecords } from '../records/trial-migration.ts'
 import type { TrialFailure } from '../records/trial-migration.ts'
 
 const NAMED_MAX = 5
-/** The trial may give up after this many stopped migrations, because each blocks the host for the whole time limit. */
+/**
+ * The trial may give up once this many records have hit the migration's time limit, because each of
+ * them blocks the host for the whole limit.
+ */
 const STOPS_MAX = 3
-/** After this long without progress, a shard that has no quorum no longer holds up the others. */
+/**
+ * The trial waits until all local shards have caught up with their logs, which a shard without a
+ * quorum cannot do. After this long without progress, the trial starts without the missing shards.
+ */
 const ABSENT_SHARD_MS = 30_000
-/** A failed trial is repeated, since commands may have corrected the data. A long trial pauses for longer. */
+/**
+ * A failed trial is retried, because commands may have corrected the data. The delay is `factor`
+ * times the duration of the trial, and at least `msMin`.
+ */
 const RETRY = { msMin: 60_000, factor: 10 }
+/**
+ * Sampling may begin once the trial has run for `afterMs`. The sample has about `records` records
+ * in total, and at least `perShardMin` from each shard.
+ */
 const SAMPLE = { afterMs: 1_000, records: 128, perShardMin: 8 }
 
-/** `presumed` counts the untried records that are assumed to pass because a sample has passed. */
+/**
+ * The numbers of records by trial result. `presumed` records were not tried, but are assumed to
+ * pass because a sample has passed. `stopped` records are failed records that hit the time limit.
+ * `named` holds the first few failures, for the error message.
+ */
 type Tally = Record<'passed' | 'presumed' | 'failed' | 'stopped', number> & {
   readonly named: TrialFailure[]
 }
 
 const trials = new WeakMap<object, WeakMap<Program, StoreTrial>>()
 
-/** All shards of a store on one host share a trial. */
+/** Returns the trial of a store on a host. All of the store's shards on that host share it. */
 export function trialOf({ host, machine: { program } }: ProgramContext): StoreTrial {
   const ofHost = trials.get(host) ?? new WeakMap<Program, StoreTrial>()
   const trial = ofHost.get(program) ?? new StoreTrial()
@@ -40,11 +60,11 @@ export function trialOf({ host, machine: { program } }: ProgramContext): StoreTr
 }
 
 export class StoreTrial {
-  /** Why the last trial has failed. */
+  /** The error message of the last trial, if it failed. */
   failure: string | undefined
-  /** The local replicas that have caught up. */
+  /** The store's replicas on this host that have caught up with their logs. */
   readonly #shards = new Set<ProgramContext>()
-  /** The replicas that `#tally` includes. */
+  /** The replicas whose records are already counted in `#tally`. */
   #counted = new WeakSet<ProgramContext>()
   #tally = newTally()
   #progressAtMs = Infinity
@@ -60,7 +80,13 @@ export class StoreTrial {
     this.#shards.delete(shard)
   }
 
-  /** The version that this host counts as for a shard, if that is not its own. An unused shard must wait too. */
+  /**
+   * Until the trial has passed, returns the older version that this host reports when the members
+   * decide whether `shard` may switch. Returns `undefined` once the host reports its real version.
+   *
+   * This also applies to a shard that has never been used. Its first command would give it the new
+   * version, which would prevent a rollback.
+   */
   heldAt(shard: ProgramContext): number | undefined {
     const { version } = shard.machine.program
     if (shard.machine.version >= version) return undefined
@@ -72,7 +98,10 @@ export class StoreTrial {
     return isInUse || this.#hasAllShards(shard) ? undefined : version - 1
   }
 
-  /** Tries the shards that have not passed yet, if it is time. */
+  /**
+   * Runs the trial on the shards that have not passed yet. It does not start while local shards are
+   * still catching up, or before the retry delay has elapsed.
+   */
   async run(shard: ProgramContext): Promise<void> {
     const { clock } = shard.host
     if (applyBacklogOf(clock).isBehind && !this.#hasAllShards(shard))
@@ -138,8 +167,11 @@ function isHopeless(tally: Tally, program: Program): boolean {
 }
 
 /**
- * Adds a shard's trial results to the tally. The records of shards that have already switched count as passed. Otherwise,
- * after a restart, one bad record in the last shard could be the majority.
+ * Tries the migration on a shard's records, and adds the results to the tally.
+ *
+ * If the shard has already switched, its records count as passed. By default, a trial fails if more
+ * than half of the counted records fail. Without the switched shards, a single bad record in the
+ * last old shard could therefore fail the trial after a restart.
  */
 async function count(
   shard: ProgramContext,
@@ -151,7 +183,7 @@ async function count(
     tally.passed += records.size - records.failed.size
     return
   }
-  // An explicit `migrationFailuresMax` applies to all records, so a sample is not enough.
+  // A sample cannot verify `migrationFailuresMax`, which limits the failures among all records.
   let maySample = program.migrationFailuresMax === undefined
   let untried = records.size - records.failed.size
   for await (const results of tryRecords(shard)) {
@@ -172,7 +204,10 @@ async function count(
   }
 }
 
-/** Whether all members are known to run other versions than the state has. */
+/**
+ * Whether no host can serve the shard, because every member has reported a version that differs
+ * from the version of the shard's state.
+ */
 async function isUnserved(shard: ProgramContext): Promise<boolean> {
   const survey = await surveyMembers(shard)
   return membersOf(shard.replica.consensus().membership).every(

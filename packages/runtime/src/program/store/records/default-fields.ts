@@ -1,8 +1,13 @@
-// Gives existing records the fields that a release has added to `perKey`.
+// Finds the fields that a new release of the application has added to `perKey`, and that an
+// existing record must still get with their default values.
 //
-// A record can lack a field because it is older than the field, or because a function has removed it. Only the first kind
-// may be added, so a record lists the paths of the second kind in `removed`. A release lists only the fields that it knows.
-// If old code replaces an object during a rolling deployment, the new release therefore adds its fields again.
+// A record can lack a field for two reasons: the record is older than the field, or a command or
+// migration has removed the field on purpose. A removed field must not be added again, so the
+// record lists its path in `removed`.
+//
+// A release can list only the fields of its own `perKey`. If old code drops a new field during a
+// rolling deployment, by replacing the object that holds it, the field is therefore not listed, and
+// the new release adds it again.
 import { newFields, valueAt } from '../../../json/new-fields.ts'
 import type { Field } from '../../../json/new-fields.ts'
 import { isContainer } from '../../../json/values.ts'
@@ -11,7 +16,7 @@ import type { StoredRecord } from './record.ts'
 
 const NONE: readonly Field[] = []
 
-/** The fields of `defaults` that a record has yet to get. */
+/** Returns the fields of `defaults` that the record lacks, except those listed in `removed`. */
 export function fieldsToAdd(
   { state, removed }: StoredRecord,
   defaults: Container,
@@ -20,7 +25,11 @@ export function fieldsToAdd(
   return newFields(state, defaults).filter((field) => removed?.includes(pathText(field)) !== true)
 }
 
-/** The value of `removed` after a function has run on a complete record. It is the same array if nothing has changed. */
+/**
+ * Computes a record's `removed` list after a command or migration has run. The record must have got
+ * its default fields beforehand, so that any missing field is known to have been removed. Returns
+ * the existing array if the list is unchanged.
+ */
 export function removedFields(
   { state, removed }: StoredRecord,
   defaults: Container,
@@ -34,7 +43,10 @@ export function removedFields(
   return paths.join() === removed?.join() ? removed : paths
 }
 
-/** Whether `newFields` would find nothing. This runs twice for every command, so it avoids allocations. */
+/**
+ * Whether `value` has every field of `defaults`. This is a fast check before `newFields`. It avoids
+ * allocations, because it runs twice for every command.
+ */
 function hasAll(value: unknown, defaults: unknown): boolean {
   if (!isContainer(defaults) || Array.isArray(defaults) || !isContainer(value)) return true
   for (const key in defaults)

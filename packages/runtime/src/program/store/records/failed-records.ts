@@ -1,6 +1,6 @@
-// The records of a shard whose migration has failed: their number, and one of them for the status.
+// Tracks the records of a shard whose migration has failed. It provides their count, and one
+// example for status reports.
 
-/** A record whose migration has failed. */
 export interface FailedRecord {
   readonly key: string
   readonly error: string
@@ -8,11 +8,14 @@ export interface FailedRecord {
 
 export interface FailedRecords {
   readonly size: number
-  /** Any one of the records. On disk, it is absent for a moment after the previous example was repaired or deleted. */
+  /**
+   * An arbitrary failed record. If the records are on disk, this is briefly `undefined` after the
+   * previous example has been repaired or deleted.
+   */
   readonly example: FailedRecord | undefined
-  /** The key must not be counted yet. */
+  /** Adds a failed record. Its key must not already be in the set. */
   add(key: string, error: string): void
-  /** The key must be counted. */
+  /** Removes a failed record. Its key must be in the set. */
   delete(key: string): void
 }
 

@@ -1,5 +1,5 @@
-// Validates the timers, tasks and failures of a record that comes from a file. Every replica indexes them while it
-// applies the record, so a malformed member would stop the whole shard.
+// Validates the timers, tasks and failures of an imported record. Every replica indexes these
+// entries when it applies the record, so a malformed entry would stop the whole shard.
 import { isInteger } from '@quorate/core/internal'
 import { isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
@@ -15,7 +15,11 @@ function optional(check: Check): Check {
   return (value) => value === undefined || check(value)
 }
 
-/** Unknown fields are refused, because the presence of a field decides whether a member is a timer, a task or a failure log. */
+/**
+ * Whether `value` passes the check of each field and has no other fields. Unknown fields are
+ * rejected because the fields of an entry determine whether it is treated as a timer, a task or the
+ * failure log.
+ */
 function hasShape(value: unknown, fields: Readonly<Record<string, Check>>): boolean {
   return (
     isContainer(value) &&
@@ -56,7 +60,10 @@ function isTimerOrTask(member: unknown): boolean {
   })
 }
 
-/** Kept work must be a valid timer or task, because a retry puts it back among the timers. */
+/**
+ * Validates the copy of a timer or task that is kept with a failure. The copy must be valid itself,
+ * because a retry puts it back into `timers`.
+ */
 function isKeptWork(work: unknown): boolean {
   try {
     return hasShape(work, {
@@ -84,7 +91,7 @@ function isFailureLog(member: unknown): boolean {
   })
 }
 
-/** The id of the first member that is not valid. */
+/** Returns the id of the first invalid entry, or `undefined` if all entries are valid. */
 export function invalidTimer(timers: Container): string | undefined {
   return Object.keys(timers).find(
     (id) => !(id === FAILURES_ID ? isFailureLog : isTimerOrTask)(timers[id]),

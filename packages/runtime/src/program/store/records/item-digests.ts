@@ -1,8 +1,14 @@
-// Lets an interrupted reshard find what its copy still lacks. The records and rows fall into buckets, and a bucket is
-// copied again if the sums of its digests differ between the old and the new shards.
+// Checksums with which an interrupted reshard finds the data that it must still copy.
+//
+// Each item (a record, or a row of the receipts or charges table) is assigned to a bucket by its
+// id. The checksums of the items are summed per bucket, once over the old shards and once over the
+// new shards. A bucket whose two sums differ is copied again.
 import { isContainer } from '../../../json/values.ts'
 
-/** With this many buckets, a few changed items among a million cause only a few percent of the items to be copied again. */
+/**
+ * With this many buckets, a few changed items among a million cause at most a few percent of the
+ * items to be copied again.
+ */
 const BUCKETS = 16_384
 
 /** The bucket of a record's key, or of a row's id. */
@@ -11,12 +17,13 @@ export function bucketOf(id: string): number {
 }
 
 /**
- * A 64-bit checksum. Calls wait while all data is read, so it must be fast: it is not cryptographic, and does not serialize
- * the values.
+ * A 64-bit checksum of one item. The store's calls are blocked while all items are hashed, so the
+ * checksum must be fast. It is therefore not cryptographic, and reads values without serializing
+ * them.
  */
 export class ItemDigest {
   readonly bucket: number
-  /** The number of characters that it has read. */
+  /** The approximate number of characters hashed so far. */
   length = 0
   #low = 0x011c_9dc5
   #high = 0x2545_f491
@@ -26,7 +33,7 @@ export class ItemDigest {
     this.bucket = (this.#low >>> 0) % BUCKETS
   }
 
-  /** The text for {@link BucketSums}. */
+  /** The bucket and the checksum, in the format that {@link BucketSums} reads. */
   get text(): string {
     return `${this.bucket},${this.#low},${this.#high}`
   }
@@ -42,7 +49,10 @@ export class ItemDigest {
     return this
   }
 
-  /** Mixes in a word with the type and the length, and then two characters at a time. */
+  /**
+   * Hashes a word that encodes the type and the length, and then the text, two characters at a
+   * time.
+   */
   #addText(text: string, type: number): void {
     const { length } = text
     let low = this.#low
@@ -61,12 +71,15 @@ export class ItemDigest {
   }
 }
 
-/** Compares the items of two sides in constant memory. */
+/** Finds the buckets in which two sets of items differ, using constant memory. */
 export class BucketSums {
   readonly #low = new Int32Array(BUCKETS)
   readonly #high = new Int32Array(BUCKETS)
 
-  /** Counts an item for one side or, with the sign -1, for the other. */
+  /**
+   * Adds an item's checksum, given as `ItemDigest.text`, to its bucket. Pass the sign 1 for one set
+   * and -1 for the other, so that equal items cancel out.
+   */
   add(text: string, sign: 1 | -1): void {
     const [bucket = 0, low = 0, high = 0] = text.split(',').map(Number)
     this.#low[bucket] = (this.#low[bucket] ?? 0) + sign * low

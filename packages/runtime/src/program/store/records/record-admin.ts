@@ -1,5 +1,8 @@
-// An operator's writes of whole records. They run no function of the application, and so also reach unmigrated records.
-// They are part of an ordinary batch, whose revision check makes each comparison atomic with its write.
+// Executes an operator's requests to write or delete whole records. No application code runs, so
+// these requests also work on records that cannot be migrated.
+//
+// The writes are part of an ordinary batch of commands. A batch takes effect only if the state has
+// not changed since the batch read it, so checking an `etag` and writing the record are atomic.
 import { addFields } from '../../../json/new-fields.ts'
 import { Shapes } from '../../../json/shapes.ts'
 import type { Container } from '../../../json/values.ts'
@@ -14,8 +17,9 @@ import { needsMigration } from './record.ts'
 import type { StoredRecord } from './record.ts'
 
 /**
- * A request to write validated documents with distinct keys to one shard. It is never logged. Release 0.4.0 responds with
- * `EXPIRED`.
+ * A request to write documents to one shard. The documents must be validated, and their keys must
+ * be distinct. Only the resulting changes are written to the replicated log, never the request. A
+ * host of release 0.4.0 does not know this request, and responds with `EXPIRED`.
  */
 export interface WriteRequest {
   readonly type: 'write'
@@ -33,15 +37,18 @@ interface Refusal {
 export type WriteOutcome = 'created' | 'replaced' | 'deleted' | 'unchanged' | Refusal
 
 export interface WriteResult {
-  /** In the order of the documents. */
+  /** One outcome per document, in the order of the request. */
   readonly outcomes: readonly WriteOutcome[]
-  /** The change of the shard's size, in bytes. */
+  /** The change in the shard's size, in bytes. */
   readonly growth: number
 }
 
 type Plan = readonly [outcome: WriteOutcome, after?: StoredRecord]
 
-/** Writes the documents that are not refused. Throws, and writes none, if they do not fit the quota. */
+/**
+ * Writes every document that is valid and does not conflict with the stored record. If these writes
+ * would exceed the quota, it throws and writes nothing.
+ */
 export function writeRecords(runner: CommandRunner, request: WriteRequest): WriteResult {
   let result: WriteResult = { outcomes: [], growth: 0 }
   runner.atomically(true, () => {
@@ -52,7 +59,10 @@ export function writeRecords(runner: CommandRunner, request: WriteRequest): Writ
   return result
 }
 
-/** Decides on each document, and passes the changes to `write`. Without `write`, it is a dry run. */
+/**
+ * Determines the outcome of each document, and calls `write` for each record that changes. Omit
+ * `write` for a dry run.
+ */
 export function planWrites(
   machine: ProgramMachine,
   { documents, overwrite }: WriteRequest,
@@ -90,7 +100,8 @@ function planOf(machine: ProgramMachine, document: RecordDocument, overwrite: bo
     state === null
       ? undefined
       : { ...stored, version, state, timers: unlessEmpty(timers), removed, failure: undefined }
-  // This comes before the conditions, so that a write can be repeated after its response was lost.
+  // Check for equal content before checking `etag` and `overwrite`. If a write succeeded but its
+  // response was lost, the retry then reports `unchanged` instead of a conflict.
   if (after !== undefined && contentOf(machine, after) === contentOf(machine, stored))
     return ['unchanged']
   if (etag === undefined && !overwrite) return conflict('the key already has a different record')
@@ -99,7 +110,7 @@ function planOf(machine: ProgramMachine, document: RecordDocument, overwrite: bo
   return after === undefined ? ['deleted'] : ['replaced', after]
 }
 
-/** Why the functions of the store could not use the document. */
+/** Returns an error message if the document's version or state type does not fit the store. */
 function mismatchOf(machine: ProgramMachine, document: RecordDocument): string | undefined {
   const current = versionOf(machine)
   const { key, state, version = current } = document
@@ -115,7 +126,10 @@ function mismatchOf(machine: ProgramMachine, document: RecordDocument): string |
   return undefined
 }
 
-/** A shard finds a task by its idempotency key, so two records must not have copies of one task. */
+/**
+ * Returns an error message if the document contains a task that another record also has. A shard
+ * looks tasks up by idempotency key, so each idempotency key must be unique within the shard.
+ */
 function sharedTaskOf(
   { tasks }: ProgramMachine,
   { key, timers = {} }: RecordDocument,
@@ -130,14 +144,17 @@ function sharedTaskOf(
   return undefined
 }
 
-/** An unused shard will get the version of the program. */
+/**
+ * Returns the shard's version. A shard that has never been used has version 0, and will get this
+ * host's version with its first write.
+ */
 function versionOf({ version, program }: ProgramMachine): number {
   return version || program.version
 }
 
 /**
- * A record's content for comparison. It includes the defaults that the store adds in the background, so adding them does not
- * change it.
+ * Serializes a record for comparison. Missing default fields are filled in first, so a record
+ * compares equal before and after the store has added them in the background.
  */
 function contentOf({ program }: ProgramMachine, record: StoredRecord): string {
   const { version, timers = {}, removed = [] } = record

@@ -1,4 +1,4 @@
-// Runs a command on one record, within a batch.
+// Runs a command on one record of a store with `perKey`.
 import type { CommandKind, Runner } from '../../state/state-form.ts'
 import type { Invocation } from '../../calls/messages.ts'
 import { notMigratedError } from './record-migration.ts'
@@ -6,8 +6,9 @@ import * as recordWrites from './record-writes.ts'
 import { needsMigration } from './record.ts'
 
 /**
- * Runs a command, migrating its record first if needed. The quota is checked for both together, so that a full host can still
- * delete an old record.
+ * Runs a command, after migrating its record if necessary. The quota is checked only once, for the
+ * combined growth of both steps. A command can therefore delete an old record even if the quota has
+ * no space for the migrated record.
  */
 export function runOnRecord(
   runner: Runner,
@@ -38,8 +39,8 @@ export function runOnRecord(
 }
 
 /**
- * Runs a command on a record whose migration has failed with `cause`. It succeeds only if it deletes the key without reading
- * the state.
+ * Runs a command on a record whose migration has failed with `cause`. The command succeeds only if
+ * it deletes the key and never accesses the state.
  */
 function runWithoutState(
   runner: Runner,
@@ -53,7 +54,8 @@ function runWithoutState(
     hasLooked = true
     throw error
   }
-  // The handler is itself a proxy that returns `refuse` for every trap, so any access to the state throws.
+  // Build a state object that throws on any access. Its proxy handler is itself a proxy, which
+  // returns `refuse` for every trap.
   const unreadable = new Proxy({}, new Proxy({}, { get: () => refuse }))
   const target = { exists: true, delete: () => void (isDeleted = true) }
   const { response } = runner.run(kind, call, target, unreadable)

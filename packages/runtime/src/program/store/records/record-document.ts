@@ -1,4 +1,4 @@
-// A record as operators read and write it, in files, the CLI and the console (ADR 107).
+// The JSON format of a record (ADR 107) that operators use in files, the CLI and the console.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isInteger } from '@quorate/core/internal'
 import { STATE_DEPTH_MAX, TOO_DEEP, isContainer } from '../../../json/values.ts'
@@ -9,12 +9,18 @@ import type { StoredTimers } from '../timers/stored-timers.ts'
 import { invalidTimer } from './imported-timers.ts'
 import type { StoredRecord } from './record.ts'
 
-/** A document is either a copy, which has `timers`, or is meant for an edit, and has `etag`. */
+/**
+ * One record in the operators' format. A document that is exported for copying has `timers`, and a
+ * document that is read for editing has `etag`. No document has both.
+ */
 export interface RecordDocument {
   readonly key: string
-  /** The version of the program that `state` belongs to. Default: that of the shard. */
+  /** The store version that `state` conforms to. It defaults to the shard's version. */
   readonly version?: number | undefined
-  /** A write succeeds only if the record still has the version and state that this tag identifies. */
+  /**
+   * A hash of the record's version and state when it was read. A write fails if they have changed
+   * since.
+   */
   readonly etag?: string | undefined
   /** Writing `null` deletes the key. */
   readonly state: Container | null
@@ -28,27 +34,28 @@ export interface RecordDocument {
 const FIELDS = ['key', 'state', 'version', 'etag', 'timers', 'removed', 'failure']
 
 /**
- * The tag of a record's version and state. It omits timers, since a running task renews its lease faster than anyone can
- * edit.
+ * Hashes a record's version and state. Timers and tasks are excluded: a running task renews its
+ * lease every few seconds, which would invalidate the tag before anyone could finish an edit.
  */
 export function etagOf({ version, state }: StoredRecord): string {
   return sha256(encodeUtf8(JSON.stringify([version, state]))).slice(0, 32)
 }
 
-/** The document shares its objects with the record. */
+/** Returns a document with an `etag`. Its nested objects are shared with `record`, not copied. */
 export function documentForEdit(key: string, record: StoredRecord): RecordDocument {
   const { version, state = null, failure } = record
   return { key, version, etag: etagOf(record), state, failure: failure?.error }
 }
 
-/** The document shares its objects with the record. */
+/** Returns a document with `timers`. Its nested objects are shared with `record`, not copied. */
 export function documentForCopy(key: string, record: StoredRecord): RecordDocument {
   const { version, state = null, timers = {}, removed } = record
   return { key, version, state, timers, removed }
 }
 
 /**
- * Validates parsed JSON. Replicas trust their records, so every document must pass here before it is written.
+ * Validates a document that was parsed from JSON. Replicas do not validate records, so every
+ * document must pass this check before it is written.
  *
  * @throws QuorateError `INVALID_ARGUMENT`
  */

@@ -1,7 +1,10 @@
-// Reads the records of a serving shard for a reshard: first all of them, and then those that have changed since.
+// Streams a shard's data to the new shards of a reshard while the shard keeps serving. The feed
+// first scans all items, and then sends the items that have changed since. An item is a record, or
+// a row of the receipts or charges table.
 //
-// The feed keeps only the names of changed items, and reads each item when its turn comes. Its memory is thus bounded by
-// the shard's keys, and a record that changes all the time is copied once per page.
+// The feed remembers only the ids of changed items, and reads each item's value when it sends the
+// item. Its memory use is therefore bounded by the number of ids, and an item that changes
+// constantly is sent only once per page of output.
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { deleteText, setText } from '../../../json/changes.ts'
 import type { Tree } from '../../../json/tree.ts'
@@ -16,17 +19,23 @@ const RECORDS_PATH = '["state"]'
 
 type Item = readonly [member: (typeof MEMBERS)[number], id: string]
 
-/** Selects what a feed yields instead of all items. Such a feed does not follow changes, so the shard must not be serving. */
+/**
+ * Makes a feed send something other than a copy of every item. Such a feed does not track changes,
+ * so the shard must have stopped serving.
+ */
 export type FeedSelection =
-  /** A text for `BucketSums` in place of each line of steps. */
+  /** Sends the checksum of each item, in the format that `BucketSums` reads. */
   | { readonly type: 'digests' }
-  /** The steps that copy, or that delete, the items of some buckets. */
+  /** Sends the changes that copy or delete the items in these buckets; see `item-digests.ts`. */
   | { readonly type: 'copies' | 'deletions'; readonly buckets: readonly number[] }
 
 export class RecordFeed {
   /** Whether the initial scan of all items is still running. */
   isScanning = true
-  /** Set if the last read has ended early, because the next keys are on disk. The next read should wait for it. */
+  /**
+   * Set if the last `read` ended early because the next keys must be loaded from disk. Await it
+   * before the next `read`.
+   */
   loading: Promise<void> | undefined
   readonly close: Unsubscribe
   readonly #machine: ProgramMachine
@@ -40,10 +49,10 @@ export class RecordFeed {
     charges: new Set<string>(),
   }
   readonly #scan = this.#allItems()
-  /** The part of a large record that did not fit the last page. */
+  /** The output that did not fit into the previous page, such as the rest of a large record. */
   #unsent = ''
 
-  /** @param targetOf - the new shard of a key */
+  /** @param targetOf - returns the new shard that a key belongs to */
   constructor(
     machine: ProgramMachine,
     targetOf: (key: string) => ShardId,
@@ -63,17 +72,23 @@ export class RecordFeed {
     this.close = () => subscriptions.forEach((unsubscribe) => unsubscribe())
   }
 
-  /** Whether the whole state has been replaced, as by a snapshot or a restore. */
+  /** Whether the feed has become invalid, because a snapshot or restore has replaced the state. */
   get isLost(): boolean {
     return this.#machine.tree !== this.#tree
   }
 
-  /** After the scan, the number of items to read until a copy equals the local state. */
+  /**
+   * The number of changed items that have not been sent yet. Once the scan has ended, 0 means that
+   * the feed has sent the shard's entire current state.
+   */
   get backlog(): number {
     return MEMBERS.reduce((sum, member) => sum + this.#changed[member].size, this.#unsent ? 1 : 0)
   }
 
-  /** The next text, which may end within a line. Each line has the number of a new shard, a space, and a line of steps. */
+  /**
+   * Returns the next page of output, which may end in the middle of a line. Each line consists of
+   * the number of a new shard, a space, and the item's changes or checksum.
+   */
   read(lengthMax: number): string {
     let text = this.#unsent
     this.loading = undefined
@@ -101,7 +116,8 @@ export class RecordFeed {
     for (const member of MEMBERS) {
       for (const id of member === 'state' ? records.scan() : callers.scan(member)) {
         if (typeof id !== 'string') yield id
-        // Skip changed items, which are read after the scan. Otherwise the scan would chase new keys, and might never end.
+        // Skip the items that have changed, because they are sent after the scan. This includes new
+        // keys, which could otherwise keep the scan from ever ending.
         else if (!this.#changed[member].has(id)) yield [member, id]
       }
     }
@@ -116,8 +132,9 @@ export class RecordFeed {
   }
 
   /**
-   * The line of an item, and the minimum that it counts toward the page length. The minimum bounds the time for a page with
-   * little text.
+   * Returns the output line of an item, and its cost: the minimum number of characters that the
+   * item counts toward the page length. The cost limits the time spent on one page when items are
+   * skipped or hashed, which takes time but produces little output.
    */
   #lineOf(item: Item): readonly [line: string, cost: number] {
     const [member, id] = item

@@ -1,4 +1,5 @@
-// The form of a store with `perKey`: each key has a record with its own state, version and timers.
+// The `StateForm` implementation for stores with `perKey`, in which each key has a record with its
+// own state, version and timers.
 import { QuorateError, defined } from '@quorate/core'
 import { ROOT } from '../../../json/effects.ts'
 import type { Position } from '../../../json/effects.ts'
@@ -23,7 +24,7 @@ export const recordForm: StateForm = {
   snapshotFormat: 3,
   migrationEntry: 'raise',
   firstState: () => emptyLike({}),
-  // A declaration adds no fields, because each record gets its new fields individually.
+  // New fields of `perKey` are added to each record separately, never to the shard as a whole.
   newFields: () => [],
   load: (records, clock) => records.load(clock),
   apply: (machine, change) => machine.reportRecord(machine.records.apply(change)),
@@ -68,7 +69,10 @@ function recordOf({ records }: ShardState, key: string | undefined): StoredRecor
   return key === undefined ? undefined : records.get(key)
 }
 
-/** The state of a query's key, or an updated copy if it is outdated. */
+/**
+ * Returns the state that a query sees, or `undefined` if its key does not exist. If the record
+ * needs a migration or new default fields, this is an updated copy, which is not stored.
+ */
 function currentState(machine: ShardState, query: Invocation): Container | undefined {
   const { program, shard, version } = machine
   const record = recordOf(machine, query.key)

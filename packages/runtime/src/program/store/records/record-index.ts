@@ -1,5 +1,8 @@
-// What a replica derives from the records of its shard: counts, the keys that have timers or failures, and the entries of
-// the timer queue. Each change updates it, so that nothing has to list all keys in one step.
+// An in-memory index of a shard's records. It counts the records, tracks the keys that have timers
+// or a failed migration, and keeps the timer queue up to date. It is updated at every change, so
+// that none of this requires a scan of all keys.
+//
+// This class keeps all records in memory. `DiskRecords` extends it for records on disk.
 import type { Clock } from '@quorate/core'
 import type { Change } from '../../../json/changes.ts'
 import type { Tree } from '../../../json/tree.ts'
@@ -12,12 +15,13 @@ import type { StoredRecord, StoredRecords } from './record.ts'
 const KEYS_PER_TURN = 8_192
 
 /**
- * Keys that may have to be read from disk. A yielded promise resolves once more keys are available; a caller that cannot wait
- * for it asks again later. Records may change during the scan, but the scan misses no record that exists throughout.
+ * An iterator over keys that may have to be read from disk. When it has to wait for a read, it
+ * yields a promise instead of a key, and the caller should continue once that promise has resolved.
+ * Records may change during the scan, but every record that exists throughout is included.
  */
 export type KeyScan = Generator<string | Promise<void>, void>
 
-/** The records of one tree. It stays empty in a store with `initial`. */
+/** The index of one shard's records. It stays empty in a store with `initial`. */
 export class RecordIndex {
   /** The number of keys that exist. */
   size = 0
@@ -35,7 +39,10 @@ export class RecordIndex {
     this.queue = queue
   }
 
-  /** The estimated heap of the records on disk that cannot be evicted, as of their last write to the tables. */
+  /**
+   * If records are on disk, the estimated heap bytes of those that cannot be evicted from the
+   * cache. Each record is counted at the size that it had when it was last written to disk.
+   */
   get pinnedBytes(): number {
     return 0
   }
@@ -44,7 +51,7 @@ export class RecordIndex {
     return this.records[key]
   }
 
-  /** Whether a key exists. A deleted key can still have a record for its tasks. */
+  /** Whether a key exists. A deleted key does not, even if its record remains for its tasks. */
   has(key: string): boolean {
     return this.get(key)?.state !== undefined
   }
@@ -54,12 +61,12 @@ export class RecordIndex {
     return this.tree.index.iterate(this.records)
   }
 
-  /** The keys of all records, in no order. */
+  /** Iterates over the keys of all records, in no particular order. */
   scan(): KeyScan {
     return this.keys()
   }
 
-  /** The keys whose records may be outdated for a version. */
+  /** The keys whose records may need a migration to the given version, or new default fields. */
   keysToSweep(_version: number): KeyScan {
     return this.scan()
   }
@@ -74,25 +81,32 @@ export class RecordIndex {
     return this.keysWithTimers()
   }
 
-  /** The existing keys from `first` on, if the records are stored in order. `count` is the number that the caller expects to read. */
+  /**
+   * Iterates over the existing keys in order, starting at `first`. Returns `undefined` if the
+   * records are in memory, where they are not sorted. `count` is how many keys the caller expects
+   * to read.
+   */
   sortedKeys(_first: string, _count: number): KeyScan | undefined {
     return undefined
   }
 
-  /** Starts to load the next due timers into the queue, unless they are already there. */
+  /** Starts to load the next due timers from disk into the queue, if they are not there yet. */
   loadDue(_nowMs: number): Promise<void> | undefined {
     return undefined
   }
 
-  /** Throws if a disk read has failed, because a batch may then have missed a record. */
+  /**
+   * Throws if a disk read has failed. After such a failure, `get` may have reported an existing
+   * record as absent, so the caller must discard its results.
+   */
   checkSound(): void {}
 
-  /** The number of records that have yet to reach `version`, including the failed ones. */
+  /** Counts the records that are not at `version`, including those whose migration has failed. */
   countBehind(version: number): number {
     return this.size - (this.sizeByVersion.get(version) ?? 0)
   }
 
-  /** Reads the records of a snapshot. */
+  /** Builds the index from the records of a restored snapshot. */
   async load(clock: Pick<Clock, 'defer'>): Promise<void> {
     let count = 0
     for (const key of this.keys()) {
@@ -101,7 +115,10 @@ export class RecordIndex {
     }
   }
 
-  /** Applies a change to the tree, and returns the key of its record. Paths have the form `state, key, member, …`. */
+  /**
+   * Applies a change to the state, updates the index, and returns the key of the changed record.
+   * The path of a change has the form `['state', key, propertyOfRecord, …]`.
+   */
   apply(change: Change): string {
     const path = change[1]
     const key = path[1] ?? (change[2] as string)
@@ -154,8 +171,9 @@ export class RecordIndex {
   }
 
   /**
-   * The timers of a failed record cannot run, and stay out of the queue, where they would be due again and again. Its tasks
-   * are queued, because they do not need the state.
+   * Indexes one entry of a record's `timers`. If the record's migration has failed, its timers are
+   * not queued: they cannot run, and would be reported as due over and over. Its tasks are still
+   * queued, because a task does not use the record's state.
    */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
     this.queue.failures.update(key, timers ?? {}, id)

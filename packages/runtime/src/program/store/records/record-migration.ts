@@ -1,4 +1,5 @@
-// Computes a copy of one record in this host's version. A batch stores the copy, and a query only reads it.
+// Migrates a copy of one record to this host's version of the store. A command then stores the
+// copy, whereas a query only reads it.
 import { QuorateError, exactJson } from '@quorate/core'
 import { addFields, valueAt } from '../../../json/new-fields.ts'
 import { STATE_DEPTH_MAX, TOO_DEEP, withoutPrototypes } from '../../../json/values.ts'
@@ -16,7 +17,8 @@ import { fieldsToAdd, removedFields } from './default-fields.ts'
 import type { StoredRecord } from './record.ts'
 
 /**
- * Returns the migrated copy, which has no `state` if a migration has deleted the key. Throws what a migration throws.
+ * Returns the migrated copy, which has no `state` if a migration has deleted the key. An error
+ * thrown by a migration propagates to the caller.
  */
 export function migratedCopy(
   program: Program,
@@ -37,7 +39,8 @@ export function migratedCopy(
     if (typeof migration !== 'function') continue
     const run: Run = { ...where, scope: record, user: undefined, target }
     runMigration(migration, record.state, commandContext(program, run))
-    // The next migration gets no shared objects or prototypes, as if it were deployed on its own.
+    // Convert the record to its stored form, without prototypes or shared objects. The next
+    // migration then gets the same input as if it were deployed separately.
     record = asStored(record)
     if (isDeleted) return { version, timers: record.timers }
   }
@@ -45,22 +48,29 @@ export function migratedCopy(
     ([path, key]) => valueAt(state as Container, [...path, key]) === undefined,
   )
   addFields(record.state as Container, neverHad)
-  // This forgets the fields that `perKey` no longer has, so that a later version can use their names again.
+  // Rebuild `removed` from scratch. That drops the paths that are not in this version's `perKey`,
+  // so a later version can add fields with those names again.
   record.removed = removedFields({ version, state: record.state }, initial)
   return record
 }
 
-/** Identifies the migrations of a release, and their time limits. */
+/** Returns a hash of the source text of all migrations and of the time limits. */
 export function migrationCodeOf({ migrations, limits }: Program): string {
   return keyOf([...Object.values(limits), ...Object.values(migrations)].map(String).join())
 }
 
-/** Whether this release's migrations were stopped on the record. Another run would block the whole shard again. */
+/**
+ * Whether this exact migration code has already hit the time limit on this record. It must not run
+ * again, because it would block the whole shard again.
+ */
 export function isStopped({ failure }: StoredRecord, program: Program): boolean {
   return failure?.stoppedCode !== undefined && failure.stoppedCode === migrationCodeOf(program)
 }
 
-/** The error for a call to a record that cannot be migrated. The cause may quote the state, so only callers on a host get it. */
+/**
+ * The error for a call to a record that cannot be migrated. The migration's error may quote the
+ * record's state, so the message includes it only if the caller is a host.
+ */
 export function notMigratedError(call: Invocation, version: number, cause: unknown): QuorateError {
   const reason = call.isFromHost === true ? errorText(errorResponse(cause)) : "see the hosts' logs"
   const message = `the record of this key cannot be migrated to version ${version} (${reason}); deploy a corrected migration, repair the record with "quorate stores get" and "quorate stores put", or delete the key by a command that does not read its state`

@@ -1,8 +1,12 @@
-// Migrates the records that no command uses, and gives them new fields. The leader walks through its keys, and submits
-// requests for the outdated ones, which run in ordinary batches on a host that has the version of the state.
+// A background job that migrates records and adds new default fields to them, so that records are
+// updated even if no command uses them. The shard's leader scans its keys, and submits a `migrate`
+// request for each outdated record. The requests run like commands, on a host whose code has the
+// shard's version.
 //
-// No position is stored, since each record says whether it is outdated. A new leader, version or snapshot starts another
-// pass. A pass tries a failed record once, which is how a corrected release repairs it.
+// One scan of all keys is called a pass. Its position is not stored, because each record shows
+// whether it is outdated. A new pass starts when the leader or the version changes, or when a
+// snapshot replaces the state. Each pass also retries every failed migration once, so deploying a
+// corrected migration repairs those records.
 import type { CallOptions } from '@quorate/core'
 import { Exclusive } from '../../../time/exclusive.ts'
 import type { BackgroundWork } from '../../replica/background.ts'
@@ -18,15 +22,19 @@ import { needsMigration } from './record.ts'
 
 const SCANNED_PER_STEP_MAX = 4_096
 const REQUESTS_MAX = 512
-/** The pause after a step without progress, as on a full host. */
+/**
+ * The pause after an attempt that has migrated no record, for example because the quota is full.
+ */
 const RETRY_MS = 2_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
 
 /**
- * A host has one step in flight across all its shards, and then pauses for twice as long as the step has taken.
+ * Limits the load of the sweep. A step submits one group of requests. A host runs one step at a
+ * time across all its shards, and then pauses for `factor` times the duration of that step. If a
+ * replica is slow, steps take longer, so the pauses grow too.
  *
- * Without the pause, the steps of all hosts together saturate the processors. A major garbage collection then has no idle
- * time to run in, and each hop of a command waits behind it. The pause grows by itself while any replica is slow.
+ * Without the pause, the sweeps of all hosts together saturate the CPUs. Major garbage collections
+ * then find no idle time, and delay commands on every host that they pass through.
  */
 const PAUSE = { factor: 2, msMax: 1_000 }
 
@@ -38,10 +46,13 @@ interface HostSteps {
 const stepsOfHosts = new WeakMap<object, HostSteps>()
 
 interface Pass {
-  /** A weak reference, so that a replaced state can be garbage collected. */
+  /**
+   * The records being scanned. The reference is weak, so that they can be garbage collected after a
+   * snapshot has replaced them.
+   */
   readonly records: WeakRef<RecordIndex>
   readonly version: number
-  /** `undefined` once all keys are scanned. */
+  /** The remaining keys, or `undefined` once all keys have been scanned. */
   keys: KeyScan | undefined
   /** The requests that have yet to succeed. */
   requests: string[]
@@ -60,7 +71,10 @@ export class RecordSweep implements BackgroundWork {
     stepsOfHosts.set(context.host, this.#steps)
   }
 
-  /** Call it when the leader changes. Another leader may have written records without this release's fields. */
+  /**
+   * Starts a new pass. Call it when the leader changes, because another leader may have run older
+   * code and written records that lack this host's new fields.
+   */
   restart(): void {
     this.#pass = undefined
   }
@@ -86,7 +100,10 @@ export class RecordSweep implements BackgroundWork {
     }
   }
 
-  /** Submits the requests of a pass unless the host is pausing. Resolves with the time before the next attempt. */
+  /**
+   * Submits the pending requests of a pass, unless the host is still pausing after its previous
+   * step. Resolves with the delay before the next step, in milliseconds.
+   */
   async #step(pass: Pass): Promise<number> {
     const { clock } = this.#context.host
     const beganMs = clock.now()
@@ -113,7 +130,10 @@ export class RecordSweep implements BackgroundWork {
     return this.#pass
   }
 
-  /** Collects requests for outdated records. If it must wait for keys from disk, it returns the promise of that read. */
+  /**
+   * Scans more keys, and adds a request for each outdated record to the pass. If the next keys must
+   * be read from disk, it stops and returns the promise of that read.
+   */
   #scan(pass: Pass): Promise<void> | undefined {
     const { requests } = pass
     let room = pageLength(this.#context.host.limits.commandBytesMax) / 2 - requests.join().length

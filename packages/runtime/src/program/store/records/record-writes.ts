@@ -1,4 +1,5 @@
-// The writes of a batch that concern a record as a whole: creating, completing, replacing and deleting it.
+// Writes that affect a record as a whole, such as creating it, adding its default fields, or
+// deleting it.
 import { defined } from '@quorate/core'
 import type { Container } from '../../../json/values.ts'
 import type { Scope } from '../command-context.ts'
@@ -18,14 +19,17 @@ export function createRecord({ machine, writes }: Writer, key: string): void {
   writes.putRecord(key, { version, state, timers: machine.records.get(key)?.timers })
 }
 
-/** Adds the new fields of `perKey`. */
+/** Adds the default values of the `perKey` fields that are new to this record. */
 export function completeRecord(writer: Writer, key: string): void {
   const fields = fieldsToAdd(existing(writer, key), writer.machine.program.initial)
   if (fields.length > 0)
     writer.writes.change(key, ({ state }) => addFields(state as Container, fields))
 }
 
-/** Records which fields of `perKey` the record now lacks. Call it after a command has changed the record. */
+/**
+ * Updates the record's `removed` list with the `perKey` fields that its state lacks. Call it after
+ * a command has changed the record.
+ */
 export function noteRemovedFields(writer: Writer, key: string): void {
   const record = existing(writer, key)
   const removed = removedFields(record, writer.machine.program.initial)
@@ -33,14 +37,17 @@ export function noteRemovedFields(writer: Writer, key: string): void {
     writer.writes.change(key, (draft) => Object.assign(draft, { removed }))
 }
 
-/** Stores a migration failure in the record, and returns whether it differs from the failure stored before. */
+/** Stores a migration failure in the record. Returns `false` if it was already stored. */
 export function noteFailure(writer: Writer, key: string, failure: MigrationFailure): boolean {
   if (JSON.stringify(existing(writer, key).failure) === JSON.stringify(failure)) return false
   writer.writes.change(key, (draft) => Object.assign(draft, { failure }))
   return true
 }
 
-/** Deletes a key and its timers, but not its tasks, even those that wait for a retry. */
+/**
+ * Deletes a key's state and timers. Its tasks and their outcome commands are kept, including failed
+ * ones that an operator can still retry. The record is removed if nothing is kept.
+ */
 export function deleteRecord(writer: Writer, key: string): void {
   const { version, timers = {} } = existing(writer, key)
   const tasks = Object.entries(timers).filter(([, timer]) => outlivesRecord(timer))
@@ -50,11 +57,15 @@ export function deleteRecord(writer: Writer, key: string): void {
   writer.writes.putRecord(key, rest)
 }
 
-/** Changes a record without a command. A deleted key keeps a record while it has a task or a failure to show. */
+/**
+ * Lets `write` change a record outside a command. If the key is deleted and has no timer, task or
+ * failure left afterwards, its record is removed.
+ */
 export function changeRecord(writer: Writer, key: string, write: (scope: Scope) => void): void {
   const { machine, writes } = writer
-  // Removing the last task of a deleted key also removes its record. Recreate the record, since the task may then fail or be
-  // postponed.
+  // The record can be missing here. If a deleted key has only the timer of an outcome command left,
+  // firing that timer removes the record before the command runs. Recreate the record, so that the
+  // timer can be postponed or its failure can be stored.
   if (machine.records.get(key) === undefined) writes.putRecord(key, { version: machine.version })
   writes.change(key, write)
   const { state, timers = {} } = existing(writer, key)

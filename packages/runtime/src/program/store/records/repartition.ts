@@ -1,8 +1,12 @@
-// Turns the snapshots of a store with `perKey` into snapshots of other shards, line by line, without holding a state.
+// Converts the snapshots of a store with `perKey` into snapshots for a different set of shards. The
+// conversion is streamed line by line, so no shard's state is ever held in memory.
 //
-// Records are copied as they are, with their versions, timers and tasks. Every new shard gets the highest version among
-// the old shards, and migrates older records as usual. Sessions are left out, since each belongs to an old shard: a client
-// opens a new session, and a call that was in flight fails with `OUTCOME_UNKNOWN`. The rows of callers follow their keys.
+// Records are copied unchanged, with their versions, timers and tasks. Every new shard gets the
+// highest version of any old shard, and later migrates its older records as usual. Each row of the
+// receipts and charges tables goes to the shard of its key.
+//
+// Client sessions are dropped, because a session is valid only in its old shard. Clients open new
+// sessions, and a call that was in flight fails with `OUTCOME_UNKNOWN`.
 import type { Partitioner, ShardId } from '@quorate/core'
 import { ItemReader, LINE_SIZE } from '../../../json/snapshot.ts'
 import type { Item } from '../../../json/snapshot.ts'
@@ -13,33 +17,39 @@ import type { Ledger } from '../../state/machine.ts'
 import { Sessions } from '../../state/sessions.ts'
 import { TABLES, partsOf } from '../callers/caller-tables.ts'
 
-/** The text for one new shard. Its last line is still open. */
+/** The buffered output for one new shard. Its last line still lacks the closing bracket. */
 interface Output {
   text: string
   lineStart: number
 }
 
-/** A new snapshot consists of `firstLine`, the shard's text from each `take`, and `lastLine`. */
+/**
+ * Pass in each old snapshot with `begin`, `read` and `end`. To build the snapshot of a new shard,
+ * concatenate `firstLine()`, that shard's text from every `take()`, and `lastLine()`.
+ */
 export class Repartition {
-  /** The bytes that the records of each new shard count against the quota, as of the last `end`. */
+  /** For each new shard, the bytes that count toward the quota. Updated by `end`. */
   sizes: readonly number[]
-  /** The number of keys that each new shard has got. */
+  /** For each new shard, the number of existing keys that it has received. */
   readonly records: number[] = []
-  /** The number of characters that `take` would return. */
+  /** The approximate number of characters that `take` would return. */
   bufferedLength = 0
   readonly #partitioner: Pick<Partitioner, 'shardOf'>
   readonly #outputs = new Map<ShardId, Output>()
   readonly #shapes = new Shapes()
   #ledger: Ledger | undefined
   #hasTables = false
-  // The other fields belong to the snapshot that is being read.
+  // The fields below describe the old snapshot that is being read.
   #reader = new ItemReader()
   #sizes: number[] = []
-  /** The container at each depth. Only those of the ledger are filled. */
+  /**
+   * The current object or array at each depth. Only the objects of the `ledger`, which holds the
+   * shard's version, are filled with their contents.
+   */
   #parents: Container[] = []
   #rootMember = ''
   #shard: ShardId = 0
-  /** The member of the root that each new shard's last item belongs to. */
+  /** For each new shard, the top-level property (`state` or a table) of the last item written. */
   readonly #members = new Map<ShardId, string>()
 
   constructor(partitioner: Pick<Partitioner, 'shards' | 'shardOf'>) {
@@ -51,7 +61,10 @@ export class Repartition {
     return lineOf({ state: {} })
   }
 
-  /** Starts an old snapshot. If the previous one has not ended, the caller must discard what it has taken of it. */
+  /**
+   * Starts to read an old snapshot. If `end` was not called for the previous snapshot, the caller
+   * must discard the output that it has taken from that incomplete snapshot.
+   */
   begin(): void {
     this.take()
     this.#members.clear()
@@ -64,7 +77,9 @@ export class Repartition {
     for (const item of this.#reader.read(chunk)) this.#readItem(item)
   }
 
-  /** Ends an old snapshot. Call `take` before the next `begin`. */
+  /**
+   * Finishes reading an old snapshot. Call `take` before the next `begin`, which clears the buffer.
+   */
   end(): void {
     this.#reader.end()
     this.sizes = this.#sizes
@@ -73,7 +88,7 @@ export class Repartition {
     this.#ledger = { version: ledger.version, revision: 0, initial: ledger.initial }
   }
 
-  /** The whole lines that each new shard has got since the last call. */
+  /** Returns the lines written for each new shard since the last call, and clears the buffer. */
   take(): (readonly [ShardId, string])[] {
     const taken = [...this.#outputs].map(([shard, { text }]) => [shard, `${text}]\n`] as const)
     this.#outputs.clear()
@@ -98,14 +113,16 @@ export class Repartition {
     if (this.#rootMember !== 'state' && !isTable) return
     this.#hasTables ||= isTable
     if (depth === 0) {
-      // A small state is a single item.
+      // A small state or table arrives as a single item. Split it into its records or rows.
       for (const record of Object.entries(value ?? {})) this.#readItem([1, ...record])
       return
     }
-    // Deeper items are the members of a large record, and follow it.
+    // An item at depth 1 is a record or row, and selects the new shard. Any deeper items that
+    // follow are its contents, and go to the same shard.
     if (depth === 1)
       this.#shard = this.#partitioner.shardOf(isTable ? (partsOf(key)[0] ?? '') : key)
-    // A deleted key can have a record without `state`. The members of a large record follow it.
+    // Count only records that have `state`, because the record of a deleted key has none. In a
+    // large record, `state` arrives as a separate item at depth 2.
     if (!isTable && (depth === 1 ? 'state' in Object(value) : depth === 2 && key === 'state'))
       this.records[this.#shard] = (this.records[this.#shard] ?? 0) + 1
     if (this.#hasTables && this.#members.get(this.#shard) !== this.#rootMember) {

@@ -1,4 +1,5 @@
-// Reads the records with a key prefix out of a shard's snapshot, and holds only one of them at a time.
+// Extracts the records with a given key prefix from a shard's snapshot, assembling one record at a
+// time. The snapshot is a stream of `[depth, key, value]` items; see `json/snapshot.ts`.
 import { ItemReader } from '../../../json/snapshot.ts'
 import type { Item } from '../../../json/snapshot.ts'
 import { withoutPrototypes } from '../../../json/values.ts'
@@ -10,7 +11,7 @@ import type { StoredRecord } from './record.ts'
 export class SnapshotRecords {
   readonly #prefix: string
   readonly #reader = new ItemReader()
-  /** The container at each depth of the open record. */
+  /** The object or array at each depth of the record that is being assembled. */
   readonly #parents: unknown[] = []
   #open: readonly [key: string, record: StoredRecord] | undefined
   #isInState = false
@@ -19,7 +20,7 @@ export class SnapshotRecords {
     this.#prefix = prefix
   }
 
-  /** The records that end in this chunk. */
+  /** Reads the next chunk of the snapshot, and yields the records that it completes. */
   *read(chunk: Uint8Array): Generator<RecordDocument> {
     for (const item of this.#reader.read(chunk)) yield* this.#readItem(item)
   }
@@ -33,7 +34,8 @@ export class SnapshotRecords {
     if (depth <= 1) yield* this.#close()
     if (depth === 0) this.#isInState = key === 'state'
     if (!this.#isInState) return
-    // A small state is a single item. The members of a large record follow it as deeper items.
+    // A small state arrives as one item at depth 0 that contains all records. In a large state,
+    // each record is an item at depth 1, and the contents of a large record follow as deeper items.
     if (depth === 0)
       for (const record of Object.entries(value ?? {})) yield* this.#readItem([1, ...record])
     else if (depth === 1 && key.startsWith(this.#prefix))

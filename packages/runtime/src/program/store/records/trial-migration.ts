@@ -1,4 +1,5 @@
-// Tries a release's migrations on copies of the records of one shard, in slices that do not block the host.
+// Runs the migrations on copies of one shard's records to find out whether they would succeed. This
+// trial stores nothing. It runs in short time slices, so that it does not block the host.
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { ProgramContext } from '../../replica/context.ts'
@@ -11,7 +12,7 @@ import { migratedCopy, migrationCodeOf } from './record-migration.ts'
 import { needsMigration } from './record.ts'
 
 const SLICE = { records: 256, ms: 10 }
-/** The pause while another host is blocked by the same migration. */
+/** The polling interval while another host is blocked by a slow migration of this store. */
 const WAIT_MS = 500
 const SAMPLE_FAILURE_RATIO = 0.1
 /** The number of keys per disk read. */
@@ -24,12 +25,17 @@ export interface TrialFailure {
   readonly thrown: unknown
 }
 
-/** A record that has failed in an earlier release says nothing about this one, and is skipped. */
+/**
+ * The result for one record. A record is skipped if it needs no migration. It is also skipped if
+ * its migration had already failed in an earlier deployment, because that failure says nothing
+ * about the new code.
+ */
 type TrialResult = 'passed' | 'skipped' | TrialFailure
 
 /**
- * Describes the migration of a record. Trials and batches share this description, so a migration that was stopped in either
- * counts as stopped in both.
+ * Returns the `Run` that identifies the migration of one record to the code that enforces time
+ * limits. Trials and real migrations use the same `Run`, so a migration that hits the time limit in
+ * one counts as timed out in both.
  */
 export function recordRunOf(
   { machine, runOf }: ProgramContext,
@@ -39,7 +45,10 @@ export function recordRunOf(
   return runOf('command', 'migration', keyOf(`${code}/${key}`))
 }
 
-/** Yields the results of each slice. Commands may change the records between two slices. */
+/**
+ * Tries the migration on the records of `keys`, and yields the results of each time slice. Commands
+ * may change the records between two slices.
+ */
 export async function* tryRecords(
   context: ProgramContext,
   keys: Iterable<string | Promise<void>> = context.machine.records.scan(),
@@ -64,7 +73,7 @@ export async function* tryRecords(
   while (untried.length > 0) yield await next()
 }
 
-/** Whether the migration passes for nearly all of `size` records, spread evenly over the keys. */
+/** Whether the migration succeeds for nearly all of `size` evenly spaced records. */
 export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
   const sample = await sampleOf(context.machine.records, size)
   let failed = 0
@@ -77,10 +86,14 @@ export async function passesSample(context: ProgramContext, size: number): Promi
   return true
 }
 
-/** Up to `size` existing keys at equal distances: from the oldest to the newest in memory, and in key order on disk. */
+/**
+ * Returns up to `size` existing keys, evenly spaced. Records in memory are sampled in the order of
+ * their creation, and records on disk in key order.
+ */
 export async function sampleOf(records: RecordIndex, size: number): Promise<readonly string[]> {
   const stride = Math.max(1, records.size / size)
-  // `sortedKeys` reads no record. Like `records.size`, it omits the deleted keys that still have tasks or failures.
+  // Prefer `sortedKeys`, which does not load the records. Like `records.size`, it omits deleted
+  // keys that are stored only for their tasks or failures.
   const existing = records.sortedKeys('', SAMPLE_PAGE_KEYS)
   const sample: string[] = []
   let count = 0
@@ -94,8 +107,10 @@ export async function sampleOf(records: RecordIndex, size: number): Promise<read
 }
 
 /**
- * Resolves with the results for the leading keys. If the time limit stops a migration, there are no results, and the next
- * slice fails that record without running it.
+ * Tries the keys in order until the time slice ends, and resolves with one result per key tried.
+ *
+ * If a migration hits the time limit, the slice has no results and the caller passes the same keys
+ * again. The next slice then reports that record as failed without running its migration.
  */
 async function trySlice(
   context: ProgramContext,
@@ -112,7 +127,9 @@ async function trySlice(
       const record = machine.records.get(key)
       if (record === undefined || record.failure || !needsMigration(record, program.version))
         return 'skipped'
-      // A trial changes nothing. Revision 0 keeps other hosts from pausing their commands for it.
+      // Other hosts pause a shard's commands while a slow function runs on its current revision, so
+      // that the function's changes can be committed. A trial commits nothing, so it reports
+      // revision 0.
       const run = { ...recordRunOf(context, key, code), revision: 0 }
       try {
         if (slow.wasStopped(run)) throw stoppedError('the migration', program.limits, option)
@@ -127,7 +144,8 @@ async function trySlice(
     for (const key of keys) {
       const result = resultOf(key)
       results.push(result)
-      // The caller may give up after a stop, before the next record blocks the host again.
+      // Also end the slice after a record that hit the time limit. The caller can then give up
+      // before the next record blocks the host again.
       if (host.clock.now() > untilMs || (typeof result === 'object' && isStop(result.thrown)))
         return
     }

@@ -1,14 +1,18 @@
-// Gives each timer and task a UUID, its identity. The identity of a task is its idempotency key (ADR 102).
+// Gives each timer and task a UUID, called its identity. The identity of a task is its idempotency
+// key (ADR 102).
 //
-// A restore repeats the timers and task outcomes that ran after the backup, but no call of a client. What a call starts
-// therefore gets a random identity, and what a timer or outcome starts derives its identity from that timer or task.
-// The derivation is part of the stored format: a later release must compute the same identities from a backup.
+// After a restore from a backup, the timers and outcome commands (`done` and `failed`) that ran
+// after the backup run again. The tasks that they start must get the same idempotency keys as the
+// first time, so their identities are derived from the identity of the parent timer or task. A
+// restore does not repeat clients' calls, so work that a client starts gets a random identity.
+//
+// The derivation must never change: a later release must compute the same identities from a backup.
 import { encodeUtf8 } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import type { StoredTimer } from '../timers/stored-timers.ts'
 import { sha256 } from './sha256.ts'
 
-/** Generates the identities of the timers and tasks that one run of a function starts. */
+/** Generates the identities of the timers and tasks that one command or migration starts. */
 export interface Identities {
   ofTimer(id: string): string
   /** Absent in a migration, which cannot start tasks. */
@@ -22,11 +26,17 @@ export function randomIdentities(now: () => number, random: Random): Identities 
 }
 
 /**
- * Derived identities, for the command of a timer or task outcome that has the identity `parent`.
+ * Deterministic identities, for a command that is run by the timer or task with the identity
+ * `parent`.
  *
- * The repeated command may see another state. If it charged Ann and Bob before the restore, and now charges only Bob, its
- * first task must get Bob's key. A task is therefore identified by its name and arguments, and only equal tasks are numbered.
- * A timer needs only its id, since a second timer with that id replaces it. Its arguments may thus contain the time.
+ * A task's identity depends on its name and arguments, not on the order in which tasks are started,
+ * because the command may see a different state after a restore. For example, if the command first
+ * charged Ann and Bob, and charges only Bob after the restore, Bob's task must keep its identity.
+ * Only tasks with equal names and arguments are distinguished by a counter.
+ *
+ * A timer's identity depends only on `parent` and the timer's id. That is unique, because a second
+ * timer with the same id replaces the first. A timer's arguments may therefore differ after a
+ * restore, for example by containing the time.
  */
 export function derivedIdentities(parent: string): Identities {
   const counts = new Map<string, number>()
@@ -42,9 +52,12 @@ export function derivedIdentities(parent: string): Identities {
 }
 
 /**
- * Hosts of earlier releases, such as 0.3.0, store timers without an identity. It is then derived from what a backup has of the timer.
+ * Returns a timer's identity. Earlier releases, such as 0.3.0, store timers without one. Their
+ * identity is derived from values that a backup preserves.
  *
- * @param scope - the key of the record, which a restore may put into another shard; the shard in a store with `initial`
+ * @param scope - the record's key in a store with `perKey`, or the shard number in a store with
+ *   `initial`. A record does not use its shard number, because a restore may move it to another
+ *   shard.
  */
 export function identityOf(
   { identity, at, name, args }: StoredTimer,
@@ -55,7 +68,10 @@ export function identityOf(
   return identity ?? uuidV8([store, scope, id, at, name, args])
 }
 
-/** RFC 9562. The time keeps identities apart when a reopened replica repeats its random sequence. */
+/**
+ * Returns a version 7 UUID (RFC 9562). Its timestamp keeps identities unique even if a reopened
+ * replica repeats its sequence of random numbers.
+ */
 function uuidV7(nowMs: number, random: Random): string {
   const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, '0')
   const drawn = (digits: number): string => hex(random.below(16 ** digits), digits)
@@ -64,7 +80,10 @@ function uuidV7(nowMs: number, random: Random): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7${drawn(3)}-${variant}${drawn(3)}-${drawn(6)}${drawn(6)}`
 }
 
-/** RFC 9562. The hash must resist collisions, because users choose the arguments of tasks. */
+/**
+ * Returns a version 8 UUID (RFC 9562) that is a hash of `parts`. The hash must be
+ * collision-resistant, because users can choose the arguments of tasks.
+ */
 function uuidV8(parts: readonly unknown[]): string {
   const hex = sha256(encodeUtf8(JSON.stringify(parts)))
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(12, 15)}-8${hex.slice(15, 18)}-${hex.slice(18, 30)}`

@@ -1,4 +1,6 @@
-// Runs the tasks of a store in a test. Attempts take the steps that they take on a host, but nothing polls or renews a lease.
+// Runs the tasks of a store in tests of applications. An attempt changes the stored task in the
+// same way as on a real host. Unlike a host, this class does not poll for due tasks or renew
+// leases.
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AttemptRefusals } from '../../calls/retried-refusals.ts'
@@ -41,7 +43,10 @@ export class LocalTasks {
     this.#use = use
   }
 
-  /** When the next attempt can start; `Infinity` without a task or a free slot. */
+  /**
+   * The earliest time at which an attempt can start. It is `Infinity` if there are no tasks, or if
+   * all their names are at their concurrency limits.
+   */
   get nextAt(): number {
     const hasSlot = (name: string): boolean => this.#slots.free(name) > 0
     const indexes = [...this.#store.shards.values()].map(({ machine }) => machine.tasks)
@@ -73,7 +78,8 @@ export class LocalTasks {
       const message = `the task "${name}" of store "${this.#store.spec.name}" has no function: pass it in the option tasks of testStore, or to withTasks`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
-    // Start the lease at the time of the timeout, so that it outlasts the attempt without renewals.
+    // Run the `start` step as if the current time were the attempt's deadline. The lease then
+    // expires after that deadline, and needs no renewals.
     this.#send(shard, stored, { step: 'start', at, started }, this.#context.clock.now() + timeoutMs)
     const abort = new AbortController()
     const free = this.#slots.take(name)
@@ -112,13 +118,14 @@ export class LocalTasks {
     unwatch()
     if (!isStored()) return
     this.#send(shard, stored, outcome)
-    // A retry would hide a failed assertion in a stub, and the test would pass.
+    // Report a failed assertion in a task's stub immediately. It would otherwise only cause a
+    // retry, and the test could pass.
     if ((thrown as Error | undefined)?.name === 'AssertionError') onFailure(thrown)
     else if (outcome.step === 'fail' && failed === undefined && !isStored())
       onFailure(thrown ?? new TypeError(outcome.error.message))
   }
 
-  /** Rejects when `signal` aborts, even if the function ignores it. */
+  /** Calls the task's function. Rejects when `signal` aborts, even if the function ignores it. */
   #call(stored: StoredTask, signal: AbortSignal, refusals: AttemptRefusals): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason as Error))

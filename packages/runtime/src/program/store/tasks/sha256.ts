@@ -1,17 +1,24 @@
-// SHA-256 (FIPS 180-4). Commands are synchronous and also run in browsers, where the platform's digest is asynchronous.
+// A synchronous implementation of SHA-256 (FIPS 180-4). Commands must be synchronous and can run in
+// browsers, which provide only an asynchronous digest function.
 
 const PRIMES = Array.from({ length: 310 }, (_, at) => at + 2).filter((number, _, all) =>
   all.every((divisor) => divisor >= number || number % divisor !== 0),
 )
-/** The first 32 bits of the fractional parts of the roots of the first 8 and 64 primes. */
+/**
+ * The standard's constants: the first 32 fractional bits of the square roots of the first 8 primes
+ * (`INITIAL`), and of the cube roots of the first 64 primes (`ROUNDS`).
+ */
 const INITIAL = Int32Array.from(PRIMES.slice(0, 8), (prime) => Math.sqrt(prime) * 2 ** 32)
 const ROUNDS = Int32Array.from(PRIMES, (prime) => Math.cbrt(prime) * 2 ** 32)
-/** Each block overwrites these words, so a time limit can safely stop a call. */
+/**
+ * The message schedule, shared by all calls. Each block overwrites it completely, so a call that
+ * was stopped midway by a time limit cannot affect the next call.
+ */
 const schedule = new Int32Array(64)
 
 type Words = [number, number, number, number, number, number, number, number]
 
-/** The digest of fewer than 512 MiB, in hexadecimal. */
+/** Returns the digest in hexadecimal. The input must be smaller than 512 MiB. */
 export function sha256(bytes: Uint8Array): string {
   const { length } = bytes
   let state = Array.from(INITIAL) as Words

@@ -1,8 +1,11 @@
-// Decides which due tasks of a local replica this host starts.
+// Decides which due tasks of one shard this host starts.
 //
-// The leader starts the tasks that it implements. During a deployment it may lack a function, or run code that is older than the
-// state. Replicas that see overdue tasks therefore ask all members, and the first capable one stands in. Two hosts that
-// disagree only waste a request, because an attempt needs the lease.
+// Normally, the shard's leader starts all tasks. During a deployment, however, the leader may lack
+// a task's function, or run an older version than the shard's state. A replica that sees overdue
+// tasks therefore surveys the members: it asks each for its version and its task functions. The
+// first member that can run a task then starts it in place of the leader.
+//
+// If two hosts both try to start a task, only one of them gets the task's lease and runs it.
 import type { Replica, ShardId } from '@quorate/core'
 import { BackgroundJob } from '../../replica/background.ts'
 import type { ProgramReplica } from '../../replica/program-replica.ts'
@@ -12,21 +15,21 @@ import type { Host } from '../../../api/host.ts'
 const LANES: readonly Lane[] = ['suspect', 'normal']
 const OVERDUE_MS = 1_000
 const SURVEY_EVERY_MS = 1_000
-/** The pause after a start that was refused or got no response. */
+/** The pause after a request to start a task was refused or got no response. */
 const PAUSE_MS = 250
 
-/** What the shards of a store share on one host. */
+/** The dependencies that all shards of a store share on one host. */
 export interface ShardTasksContext {
   readonly host: Host
   /** The cluster's time; `undefined` while it is unknown. */
   timeMs(): number | undefined
-  /** The tasks that this host implements. */
+  /** The names of the tasks that this host has functions for. */
   readonly names: readonly string[]
-  /** How many more tasks this host can start. */
+  /** How many more tasks with this name the host's concurrency limits allow in this lane. */
   freeSlots(name: string, lane: Lane): number
   /** Called when more tasks may be ready to start. */
   wake(): void
-  /** Called when a task is due, but no member that has responded implements it. */
+  /** Called when neither this host nor any member that responded to a survey can run a task. */
   onMissing(name: string): void
 }
 
@@ -41,7 +44,9 @@ export class ShardTasks {
   readonly survey: BackgroundJob
   readonly #context: ShardTasksContext
   readonly #local: LocalShard
-  /** The task names that this host starts in place of the leader, and until when. */
+  /**
+   * The names of the tasks that this host starts in place of the leader, and until when it does so.
+   */
   #standIn: { readonly names: readonly string[]; readonly untilMs: number } | undefined
   #pausedUntilMs = 0
   #turn = 0
@@ -65,13 +70,16 @@ export class ShardTasks {
     return this.#local.program.machine.tasks
   }
 
-  /** The time until this host has a task to start; `Infinity` without one. */
+  /** The time until this host can start a task, or `Infinity` if it has none to start. */
   dueInMs(): number {
     const pauseMs = this.#pausedUntilMs - this.#context.host.clock.now()
     return Math.max(pauseMs, this.#firstDueInMs(this.#ownNames(), this.#context.freeSlots))
   }
 
-  /** The idempotency keys of the due tasks that have a slot. The caller must take each slot before it reads on. */
+  /**
+   * Yields the idempotency keys of the due tasks that fit within the concurrency limits. The caller
+   * must take a slot for each task before it requests the next key.
+   */
   *due(): Generator<string> {
     const { timeMs, freeSlots } = this.#context
     const [{ index }, nowMs] = [this, timeMs()]
@@ -79,7 +87,8 @@ export class ShardTasks {
     const names = this.#ownNames()
     // Rotate the names, so that they take turns when they share a concurrency limit.
     names.push(...names.splice(0, this.#turn++ % names.length))
-    // Start the oldest suspect first. The suspect that has crashed the host most recently is due last.
+    // Suspects are tasks that may have crashed a host (see `suspects.ts`). Start the suspect that
+    // has been due longest. The suspect that ran during the latest crash then goes last.
     const byAge = [...names].sort(
       (a, b) => index.nextAt(a, 'suspect') - index.nextAt(b, 'suspect') || 0,
     )
@@ -120,7 +129,8 @@ export class ShardTasks {
   async #survey(): Promise<void> {
     const { host, wake, onMissing } = this.#context
     const { replica, program } = this.#local
-    // This also makes a hibernating group notice the loss of its leader.
+    // Besides catching up, the read barrier wakes a hibernating group, which then notices if it has
+    // lost its leader.
     await replica.readBarrier('quorum', { timeoutMs: SURVEY_EVERY_MS })
     const reports = await program.survey()
     const members = [replica.consensus().leader ?? '', ...reports.keys()]

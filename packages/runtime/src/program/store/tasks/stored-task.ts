@@ -1,4 +1,4 @@
-// A task in the replicated state, and how `this.task` creates one.
+// The form in which a task is stored in the replicated state, and its creation by `this.task`.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { copyOf } from '../../../json/values.ts'
@@ -19,32 +19,40 @@ interface TaskOptions {
 
 /** The options and progress of a task. */
 export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
-  /** The idempotency key. It also distinguishes the task from a later task with the same id. */
+  /**
+   * Identifies the task. Unlike the task's id, it is not reused by a task that replaces this one.
+   */
   readonly idempotencyKey: string
   readonly attempts: number
   readonly timeoutMs: number
-  /** When the next attempt may start: at the end of the backoff or the lease. */
+  /** The earliest time for the next attempt: the end of the backoff, or of the current lease. */
   at: number
   /** The number of attempts that have started. */
   started: number
   /** The number of attempts that have thrown or timed out. */
   failures?: number
-  /** The number of attempts whose lease has expired. */
+  /** The number of attempts whose lease has expired, for example because their host crashed. */
   expiries?: number
-  /** Identifies the running attempt. */
+  /**
+   * A token that identifies the attempt that holds the lease, which is the right to run the task.
+   */
   lease?: string | undefined
-  /** Why the last attempt has failed. */
+  /** The error of the last failed attempt. */
   error?: string
-  /** Identifies the call of a store whose refusal has ended the last attempt. The next attempt runs that call again. */
+  /**
+   * Set if the last attempt failed because a store refused a command that the task had sent. It
+   * identifies that command, so that the next attempt runs it again instead of getting the stored
+   * refusal; see `calls/retried-refusals.ts`.
+   */
   refusal?: string | undefined
 }
 
-/** A stored task. `name` and `args` identify the task function on the host, and its arguments. */
+/** A stored task. `name` selects the task's function, and `args` holds its arguments. */
 export interface StoredTask extends Invocation {
   readonly task: TaskState
 }
 
-/** The command that calls `this.task`. */
+/** The context of the command that calls `this.task`. */
 interface Origin {
   readonly commands: object
   readonly nowMs: number
@@ -63,7 +71,8 @@ export function newTask(
   if (!Array.isArray(given))
     throw invalid(`the arguments must be an array, as in this.task("${name}", [first, second])`)
   rejectUnknownOptions(options, ['id', 'done', 'failed', 'attempts', 'timeoutMs'], 'this.task')
-  // Copy the arguments, because the command may change them later, as when it ships the items of a cart and then empties it.
+  // Copy the arguments, because the command may modify them after this call. For example, it may
+  // pass a cart's items to a task and then empty the cart.
   const args = copyOf(Object.assign({ length: given.length }, given), 'the arguments of a task')
   const idempotencyKey = keyOf(name, args)
   const { id = idempotencyKey, done, failed } = options
@@ -87,7 +96,7 @@ export function newTask(
   return [id, { name, args, task }]
 }
 
-/** JSON has no `Infinity`, so the largest value stands for it. */
+/** Validates an option. `Infinity` is stored as `max`, because JSON cannot represent it. */
 function limitOf(option: string, value: number, max: number): number {
   if (value === Infinity) return max
   return checkInteger(`this.task: ${option}`, value, 1, max, 'INVALID_ARGUMENT')

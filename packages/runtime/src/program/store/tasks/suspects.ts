@@ -1,7 +1,9 @@
-// Keeps a task that crashes its host from failing the tasks that ran beside it (ADR 106).
+// Prevents a task that crashes its host from making the host's other tasks fail too (ADR 106).
 //
-// A crash interrupts all running tasks alike. After two interruptions a task is a suspect, and the suspects of a host take
-// turns. Each further crash then counts against only one of them, and the others finish.
+// A crash interrupts all running tasks, so it does not reveal which task caused it. A task that has
+// been interrupted twice becomes a suspect. A host starts its suspects one at a time: each gets a
+// turn, during which no other suspect starts. A further crash then usually counts against only the
+// suspect that caused it, and the other suspects can finish.
 import type { Clock } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
 import { ignore, within } from '../../../time/waiting.ts'
@@ -9,14 +11,18 @@ import type { TaskState } from './stored-task.ts'
 import { BACKOFF_MS, EXPIRIES_MAX } from './task-steps.ts'
 
 const SUSPECT_FROM = 2
-/** A turn doubles with each interruption, so that long tasks are hardly delayed after two unrelated failures of hosts. */
+/**
+ * The length of a new suspect's turn, which doubles with each further interruption. It starts
+ * short, so that long tasks are barely delayed if two unrelated host failures have made them
+ * suspects.
+ */
 const FIRST_TURN_MS = 2_000
-/** From this many interruptions, a turn lasts for the whole attempt. */
+/** After this many interruptions, a suspect's turn lasts until its attempt ends. */
 const WHOLE_ATTEMPT_FROM = 7
 
 /**
- * Counts a task's interruptions. If a due task still has a lease, that lease has expired, but `expiries` includes it only at
- * the next start.
+ * Counts the interruptions of a task that is due. If the task still has a lease, that lease has
+ * expired. It is counted here, because `expiries` is incremented only when the next attempt starts.
  */
 function interruptionsOf({ expiries = 0, lease }: TaskState): number {
   return lease === undefined ? expiries : expiries + 1
@@ -27,8 +33,9 @@ export function isSuspect(task: TaskState): boolean {
 }
 
 /**
- * The backoff after many interruptions. A task with unlimited attempts is never given up, so if it crashes its hosts, it must
- * leave them time to serve between crashes.
+ * The extra delay before a task restarts after more than `EXPIRIES_MAX` interruptions. A task with
+ * unlimited attempts is restarted forever. If it crashes its hosts, this delay gives them time to
+ * serve requests between the crashes.
  */
 export function restartDelayMs(task: TaskState): number {
   const excess = task.lease === undefined ? 0 : interruptionsOf(task) - EXPIRIES_MAX
@@ -37,7 +44,10 @@ export function restartDelayMs(task: TaskState): number {
 
 const turns = new WeakMap<Clock, SuspectTurn>()
 
-/** All stores of a host share one turn, because they share its process. */
+/**
+ * Returns the `SuspectTurn` of the host that has this clock. All stores of a host share it, because
+ * a crash of the process interrupts the tasks of them all.
+ */
 export function suspectTurnOf(clock: Clock): SuspectTurn {
   if (!turns.has(clock)) turns.set(clock, new SuspectTurn(clock))
   return turns.get(clock) as SuspectTurn
@@ -45,7 +55,7 @@ export function suspectTurnOf(clock: Clock): SuspectTurn {
 
 export class SuspectTurn {
   isFree = true
-  /** Called when the turn becomes free. */
+  /** Called when a turn ends, so that the next suspect can start. */
   readonly listeners: Set<() => void> = new Set()
   readonly #clock: Clock
 

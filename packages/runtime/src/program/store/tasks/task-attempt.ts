@@ -1,6 +1,8 @@
-// One attempt of a task: takes the lease, runs the function, and delivers its outcome.
+// One attempt of a task. The attempt acquires the task's lease, which keeps other hosts from
+// starting the task. It then runs the task's function and reports the outcome.
 //
-// Requests go to whichever host leads the shard, so an attempt continues through elections and moves.
+// Its requests go to the shard's current leader, so the attempt survives leader elections and moves
+// of the shard.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -14,8 +16,8 @@ import type { TaskStep } from './task-steps.ts'
 
 const RETRY_MS = 250
 /**
- * An aborted function keeps its slot for at most this long, so that a function that never returns cannot block all other
- * tasks.
+ * How long an aborted function keeps counting toward the concurrency limit. Without this bound,
+ * functions that never return would eventually block all other tasks.
  */
 const ABORT_GRACE_MS = 10_000
 
@@ -26,16 +28,19 @@ export interface TaskSettings {
   readonly concurrencyByName: ReadonlyMap<string, number>
 }
 
-/** What a task gets as `this.use`: returns this host's client of a store. */
+/** The type of `this.use` in a task. It returns this host's client of a store. */
 export type UseStore = (definition: never) => unknown
 
-/** What an attempt needs of its host. */
+/** The services that the host provides to an attempt. */
 export interface AttemptContext {
   readonly clock: Clock
   readonly requestBytesMax: number
-  /** Aborts once the host has stopped waiting for its attempts. */
+  /** A signal that aborts when the host is shutting down and has stopped waiting for attempts. */
   readonly closed: AbortSignal
-  /** Resolves with whether the step was accepted, or with `undefined` if that is unknown. */
+  /**
+   * Sends a step to the shard's leader. Resolves with whether it was accepted, or with `undefined`
+   * if that is unknown.
+   */
   send(step: TaskStep): Promise<boolean | undefined>
   call(signal: AbortSignal, refusals: AttemptRefusals): unknown
   onOutcome(outcome: TaskOutcome, thrown: unknown): void
@@ -45,29 +50,41 @@ export class TaskAttempt {
   readonly #context: AttemptContext
   readonly #stored: StoredTask
   readonly #abort = new AbortController()
-  /** Resolves with the first reason to end: an outcome, a release, or nothing to report. */
+  /**
+   * Resolves when the attempt ends, with the last step to send: the outcome, or the release of the
+   * lease. It resolves with `undefined` if the task was cancelled or the lease was lost.
+   */
   readonly #ending: Promise<TaskStep | undefined>
   #end: ((step: TaskStep | undefined) => void) | undefined
-  /** Set while the lease is renewed. */
+  /**
+   * The timer that detects the expiry of the lease. The lease is renewed only while this is set.
+   */
   #expiry: Timer | undefined
   #leaseUntilMs = 0
 
-  /** @param stored - a copy of the task before this attempt */
+  /** @param stored - a copy of the task as it was stored before this attempt started */
   constructor(context: AttemptContext, stored: StoredTask) {
     this.#context = context
     this.#stored = stored
     this.#ending = new Promise((resolve) => (this.#end = resolve))
   }
 
-  /** Resolves with whether this attempt has got the lease, and must `run`. */
+  /**
+   * Requests the lease, and resolves with whether it was granted. If so, the caller must call
+   * `run`.
+   */
   async start(): Promise<boolean> {
     const { at, started } = this.#stored.task
     const step = { step: 'start', at, started } as const
-    // Try twice. If only the response was lost, giving up would delay the task until the lease expires.
+    // Retry once if the result is unknown. The lease may have been granted, and giving up would
+    // then delay the task until that lease expires.
     return (await this.#lease(step)) ?? (await this.#lease(step)) ?? false
   }
 
-  /** Resolves once the attempt's slot is free. */
+  /**
+   * Runs the function and reports its outcome. Resolves once the attempt should stop counting
+   * toward the concurrency limit.
+   */
   async run(): Promise<void> {
     const { clock, closed, send } = this.#context
     const timeout = clock.setTimer(this.#stored.task.timeoutMs, () => this.#timeOut())
@@ -94,14 +111,14 @@ export class TaskAttempt {
       this.#finish(undefined, new QuorateError('ABORTED', 'the task was cancelled or has ended'))
   }
 
-  /** Lets another host start the task at once. */
+  /** Aborts the attempt and releases its lease, so that another host can start the task at once. */
   release(): void {
     this.#finish({ step: 'release' }, new QuorateError('CLOSED', "the task's host is closing"))
   }
 
   /**
-   * Takes or renews the lease. Its duration counts from before the request, so that it expires here before another host can
-   * take it.
+   * Acquires or renews the lease. This host counts the lease's duration from before it sends the
+   * request, so the lease expires here before another host can acquire it.
    */
   async #lease(step: TaskStep): Promise<boolean | undefined> {
     const untilMs = this.#context.clock.now() + TASK_LEASE_MS
@@ -148,7 +165,7 @@ export class TaskAttempt {
   }
 }
 
-/** Calls the function of a task. Its `this` is the `TaskContext` of `@quorate/cluster`. */
+/** Calls the function of a task. The function's `this` is a `TaskContext` of `@quorate/cluster`. */
 export function callTask(
   settings: TaskSettings | undefined,
   { name, args, key, user, task }: StoredTask,

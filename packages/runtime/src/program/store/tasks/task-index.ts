@@ -1,4 +1,5 @@
-// What a replica derives from its stored tasks: where each is, and which are due.
+// In-memory indexes of a shard's tasks and timers. They find where a task is stored, and which
+// tasks and timers are due.
 import { TimerQueue } from '../timers/timers.ts'
 import { isTask, isTimer } from '../timers/stored-timers.ts'
 import type { Overdraft, StoredTimers, TimersMember } from '../timers/stored-timers.ts'
@@ -7,16 +8,25 @@ import type { StoredTask } from './stored-task.ts'
 import { FailureIndex } from '../timers/failure-index.ts'
 import { isSuspect, restartDelayMs } from './suspects.ts'
 
-/** No task of a given name starts while the stored results of that name exceed the quota by this much. */
+/**
+ * A task's result is stored even if the quota is full, and the excess is called an overdraft. Once
+ * the overdrafts for one task name add up to this many bytes, no more tasks with that name start.
+ */
 const OVERDRAFT_BYTES_MAX = 131_072
 
-/** Suspects (see `suspects.ts`) have a queue of their own, because they start one at a time. */
+/**
+ * The queue that a task waits in. Suspects, the tasks that may have crashed a host, have their own
+ * queue because they start one at a time; see `suspects.ts`.
+ */
 export type Lane = 'normal' | 'suspect'
 
 /** The tasks of a shard, by idempotency key. */
 export class TaskIndex {
   readonly #entries = new Map<string, TimerId & { readonly stored: StoredTask }>()
-  /** A queue per name, so that tasks which a host does not implement are not in the way of the others. */
+  /**
+   * Separate queues for each task name, so that tasks that this host cannot run do not block the
+   * tasks that it can.
+   */
   readonly #queues = new Map<string, Record<Lane, TimerQueue>>()
   readonly #overdrafts = new Map<string, number>()
 
@@ -33,12 +43,12 @@ export class TaskIndex {
     return queues === undefined ? 0 : queues.normal.size + queues.suspect.size
   }
 
-  /** When the first task of a name is due; `Infinity` without one. */
+  /** The earliest due time among the tasks with this name, or `Infinity` if none can start. */
   nextAt(name: string, lane: Lane = 'normal'): number {
     return this.#startable(name, lane)?.nextAt ?? Infinity
   }
 
-  /** The idempotency keys of the first due tasks of a name. */
+  /** Returns the idempotency keys of up to `countMax` due tasks with this name, earliest first. */
   due(name: string, nowMs: number, countMax: number, lane: Lane = 'normal'): readonly string[] {
     return (this.#startable(name, lane)?.due(nowMs, countMax) ?? []).map(({ id }) => id)
   }
@@ -47,7 +57,10 @@ export class TaskIndex {
     return this.#entries.get(idempotencyKey)
   }
 
-  /** A copy of a stored task with its key, whose arguments a function may change. */
+  /**
+   * Returns a deep copy of a stored task, with `key` filled in. The task's function may safely
+   * modify the arguments in the copy.
+   */
   copyOf(idempotencyKey: string): StoredTask {
     const { stored, key = stored?.key } = this.#entries.get(idempotencyKey) ?? {}
     return JSON.parse(JSON.stringify({ ...stored, key })) as StoredTask
@@ -79,12 +92,16 @@ export class TaskIndex {
   }
 }
 
-/** The timer queue of a shard. It passes the tasks among the stored timers to their own index. */
+/**
+ * The timer queue of a shard, together with the indexes of its tasks and failures. Timers and tasks
+ * are stored in the same object, so `enter` and `leave` pass each entry to the right index.
+ */
 export class TimersAndTasks extends TimerQueue {
   readonly tasks: TaskIndex = new TaskIndex()
   readonly failures: FailureIndex = new FailureIndex()
-  /** The number of timers that are only on disk, and the time before which none of them is due. */
+  /** The number of timers that are on disk and have not been loaded into the queue. */
   unloaded = 0
+  /** No unloaded timer is due before this time. */
   unloadedAt: number = Infinity
 
   constructor(timers: StoredTimers) {
@@ -98,12 +115,15 @@ export class TimersAndTasks extends TimerQueue {
     return this.size + this.unloaded
   }
 
-  /** When a timer must be fired or loaded; `Infinity` without any. */
+  /** The next time at which a timer must be fired or loaded from disk, or `Infinity` if never. */
   get wakeAt(): number {
     return Math.min(this.nextAt, this.unloadedAt)
   }
 
-  /** A queued timer is not due until all earlier timers have been loaded from disk. */
+  /**
+   * Returns the due timers in order. A timer is withheld while an earlier timer may still be on
+   * disk.
+   */
   override due(nowMs: number, countMax: number): readonly TimerId[] {
     return super.due(Math.min(nowMs, this.unloadedAt), countMax)
   }

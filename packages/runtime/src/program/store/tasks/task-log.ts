@@ -1,4 +1,5 @@
-// The log lines about the tasks of one store on a host, rate-limited, because an outage fails every task alike.
+// Logs messages about the tasks of one store on a host. The messages are rate-limited, because an
+// outage of a service makes many tasks fail with the same error.
 import type { LogFields } from '@quorate/core'
 import type { Host } from '../../../api/host.ts'
 import { stackOf } from '../../calls/stacks.ts'
@@ -18,8 +19,8 @@ export class TaskLog {
   }
 
   /**
-   * Logs a failed attempt. An `ApplicationError` that a `failed` command handles is a normal result, and is logged at debug
-   * level.
+   * Logs an attempt if it has failed. If the task has a `failed` command, an `ApplicationError` is
+   * an expected result, and is logged only at debug level.
    */
   outcome({ name, task }: StoredTask, outcome: TaskOutcome, thrown: unknown): void {
     if (outcome.step === 'succeed') return

@@ -1,4 +1,5 @@
-// Turns what the function of a task has returned or thrown into an outcome that fits a request.
+// Converts the return value or error of a task's function into an outcome that is small enough to
+// send to the shard's leader in one request.
 import { encodeUtf8 } from '@quorate/core'
 import { copyOf } from '../../../json/values.ts'
 import { ApplicationError } from '../../calls/application-error.ts'
@@ -10,7 +11,7 @@ import type { StoredTask } from './stored-task.ts'
 /** The bytes of a request that are reserved for everything except its result or error. */
 const ENVELOPE_BYTES = 512
 
-/** What the `failed` command gets. */
+/** The error that a task's `failed` command receives. */
 export type TaskError = NonNullable<Response['error']>
 
 /** How an attempt has ended. */
@@ -21,13 +22,14 @@ export type TaskOutcome =
       readonly error: TaskError
       readonly isFinal: boolean
       readonly cause?: string | undefined
-      /** As `TaskState.refusal`. */
+      /** The refused command that made the attempt fail, if any; see `TaskState.refusal`. */
       readonly refusal?: string | undefined
     }
 
 /**
- * Converts a result as `JSON.stringify` does. A result that still cannot be stored fails the task at once: a retry would repeat
- * the side effect, and return the same result.
+ * Converts a result as `JSON.stringify` does. If the result cannot be converted or is too large,
+ * the task fails without a retry, because a retry would repeat the side effect and return the same
+ * result.
  */
 export function outcomeOfResult(
   { name, task }: StoredTask,

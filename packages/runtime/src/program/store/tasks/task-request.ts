@@ -1,4 +1,5 @@
-// Runs a step of a task within a batch.
+// Executes a request that starts, renews or ends an attempt of a task. The request runs as part of
+// a batch, a group of requests whose changes are committed together.
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import { errorText, keptWork, recordFailure } from '../timers/failed-timers.ts'
 import { isTask } from '../timers/stored-timers.ts'
@@ -9,17 +10,20 @@ import { runTaskStep } from './task-steps.ts'
 import type { StepContext, TaskRequest } from './task-steps.ts'
 
 /**
- * Returns whether the request was accepted. Throws if the time is unknown; the attempt then sends the request again.
+ * Returns whether the request was accepted. Throws if this host does not know the cluster's time,
+ * in which case the attempt resends the request.
  *
- * A result that does not fit the quota is stored with an overdraft, because its command may be what frees the space.
- * If the cluster has a host of release 0.4.0, which would not repay the overdraft, this function throws instead.
+ * A task's result is stored even if it exceeds the quota, because the `done` command that receives
+ * it may be what frees space. The excess is recorded as an `Overdraft`. Release 0.4.0 ignores
+ * overdrafts, so if the cluster has such a host, this function throws the quota error instead.
  */
 export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boolean {
   const { machine } = runner
   const found = machine.tasks.get(request.idempotencyKey)
   if (found === undefined) return false
   const { id, key } = found
-  // The index does not show what earlier requests of this batch have cancelled, replaced or ended.
+  // Check the stored task too. The index reflects only committed changes, and an earlier request in
+  // this batch may have cancelled, replaced or ended the task.
   const current = machine.timersOf(key)[id]
   if (!isTask(current) || current.task.idempotencyKey !== request.idempotencyKey) return false
   const { name } = current
@@ -51,11 +55,14 @@ function runStep(
       const end: StepContext['end'] = (timer, error) => {
         if (timer === undefined) delete timers[id]
         else timers[id] = timer
-        // An `ApplicationError` that a command handles, such as a declined card, needs no operator.
+        // Record the failure for operators, unless it is an `ApplicationError` (which has
+        // `details`) that a `failed` command handles. Such an error, like a declined card, is
+        // expected.
         if (error === undefined || (timer !== undefined && error.details !== undefined)) return
         const kept = runner.keepsWork && {
           cause: request.step === 'fail' ? request.cause : undefined,
-          // Keep the task for a retry only if it has no `failed` command. Otherwise a retry would give the task a second outcome.
+          // Allow a retry only if the task has no `failed` command. Otherwise that command runs
+          // now, and a retry would run a second outcome command.
           work: timer === undefined ? keptWork(current) : undefined,
         }
         const failed = { ...current, at: nowMs, error: errorText({ error }), ...kept }

@@ -1,7 +1,8 @@
-// Runs the tasks of one store on a host, within the concurrency limits.
+// Runs the tasks of one store on a host. Each running task takes a slot, and the concurrency limits
+// determine the number of slots.
 //
-// A task that waits for a slot is only an entry of an index. A backlog therefore writes nothing to the log, and takes no turn
-// from timers or commands.
+// A task that waits for a slot is only an entry in an in-memory index. A backlog of tasks therefore
+// causes no log writes, and does not delay timers or commands.
 import type { AbortOptions, CallOptions, Random, ShardId, Unsubscribe } from '@quorate/core'
 import { BackgroundJob } from '../../replica/background.ts'
 import { EXPIRED, MOVED } from '../../calls/messages.ts'
@@ -31,28 +32,31 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
   readonly spec: { readonly name: string; readonly tasks?: TaskSettings }
   readonly random: Random
   readonly use: UseStore
-  /** Sends a message of `requestBatcher` to the leader of a shard. */
+  /** Sends a group of requests to the leader of a shard, and resolves with their responses. */
   submit(
     shard: ShardId,
     requests: readonly string[],
     options: CallOptions,
   ): Promise<readonly string[]>
-  /** Sends a request to the shard that has taken over a key. */
+  /** Sends a request to the shard that owns `key` after a reshard. */
   follow(key: string, request: string, options: CallOptions): Promise<string>
-  /** Called before an attempt starts. */
+  /** Called before an attempt starts, with the names of the task's `done` and `failed` commands. */
   onStart(outcomeCommands: readonly (string | undefined)[]): void
   /** Called when an attempt has returned, thrown or timed out. */
   onRun(hasFailed: boolean): void
 }
 
-/** A local replica, and the attempts that this host has started from it. */
+/** A replica on this host, and the attempts that this host has started for its tasks. */
 interface Source {
   readonly tasks: ShardTasks
   readonly send: ReturnType<typeof requestBatcher>
   isSealed(): boolean
   /** The attempts, each with the idempotency key of its task. */
   readonly attempts: Map<TaskAttempt, string>
-  /** How many attempts wait for their lease. Their tasks still look due, so no more are taken meanwhile. */
+  /**
+   * How many attempts are waiting for their lease. Their tasks still look due in the index, so no
+   * more tasks are started from this replica until the count is 0.
+   */
   starting: number
 }
 
@@ -60,7 +64,10 @@ export class TaskRunner {
   readonly #context: RunnerContext
   readonly #log: TaskLog
   readonly #random: Random
-  /** The sources that have tasks. The first gets the next free slots, and then goes to the end. */
+  /**
+   * The replicas that have tasks, in round-robin order. The first gets the next free slots, and
+   * then moves to the end.
+   */
   readonly #sources = new Set<Source>()
   readonly #attempts = new Map<TaskAttempt, Promise<void>>()
   readonly #closed = new AbortController()
@@ -87,7 +94,7 @@ export class TaskRunner {
         return 0
       },
     })
-    // All leases are renewed at the same moment, so that those of a shard share one log entry.
+    // Renew all leases at the same moment, so that the renewals of a shard share one log entry.
     this.#renewer = new BackgroundJob(clock, {
       dueInMs: () => (this.#attempts.size === 0 ? Infinity : this.#renewAtMs - clock.now()),
       run: async () => {
@@ -97,7 +104,10 @@ export class TaskRunner {
     })
   }
 
-  /** Starts the tasks of a replica until the returned function is called. Running attempts continue after that. */
+  /**
+   * Keeps starting a replica's due tasks until the returned function is called. Attempts that are
+   * running at that time continue.
+   */
   watch(local: LocalShard): Unsubscribe {
     const { host, timeMs, spec, submit } = this.#context
     const tasks = new ShardTasks(
@@ -134,7 +144,10 @@ export class TaskRunner {
     }
   }
 
-  /** Starts no more tasks, and gives the running ones a few seconds. Returns `undefined` if none is running. */
+  /**
+   * Stops starting tasks, and waits up to `DRAIN_MS` for the running attempts to end. Returns
+   * `undefined` if none is running.
+   */
   drain(options?: AbortOptions): Promise<unknown> | undefined {
     this.#starter.close()
     if (this.#attempts.size === 0) return undefined
@@ -159,7 +172,8 @@ export class TaskRunner {
 
   #update(source: Source): void {
     const { index, survey } = source.tasks
-    // A lease moves to the new shard with its record, so attempts continue through a reshard.
+    // Cancel the attempts whose tasks have been deleted. Skip this if a reshard has sealed the
+    // shard: its index is then empty, but its tasks and their leases continue in the new shards.
     for (const [attempt, key] of source.isSealed() ? [] : source.attempts)
       if (index.get(key) === undefined) attempt.cancel()
     if (index.size === 0) return void this.#sources.delete(source)

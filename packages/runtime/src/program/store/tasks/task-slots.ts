@@ -1,7 +1,10 @@
-// Counts the running tasks of one store on a host against their limits.
+// Enforces the concurrency limits of one store's tasks on a host. Each running task takes a slot.
 import type { TaskSettings } from './task-attempt.ts'
 
-/** The default concurrency limit. It applies per task name, so that a service that hangs delays only its own tasks. */
+/**
+ * The default concurrency limit. It applies to each task name separately, so that an unresponsive
+ * service delays only the tasks that call it.
+ */
 const SLOTS_PER_NAME = 64
 
 export class TaskSlots {
@@ -13,7 +16,7 @@ export class TaskSlots {
     this.#settings = settings
   }
 
-  /** How many more tasks of a name may start. */
+  /** Returns how many more tasks with this name may start. */
   free(name: string): number {
     const { concurrency, concurrencyByName } = this.#settings() ?? {}
     const limit = concurrencyByName?.get(name) ?? concurrency ?? SLOTS_PER_NAME

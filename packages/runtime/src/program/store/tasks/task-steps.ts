@@ -1,7 +1,10 @@
-// The steps of a task in the replicated state: an attempt takes a lease, renews it, and reports its outcome.
+// The steps by which an attempt changes its task in the replicated state. An attempt acquires a
+// lease, which keeps other hosts from starting the task, renews the lease while it runs, and
+// finally reports its outcome.
 //
-// Every step is safe to repeat, so the requests need no session. The last step replaces the task with a timer for its `done`
-// or `failed` command. Only one outcome can find the task, and a timer fires once, so exactly one command runs.
+// Every step is safe to retry, so the requests need no client session for deduplication. The step
+// that ends a task replaces it with a timer for its `done` or `failed` command. Any later outcome
+// finds no task, and a timer fires only once, so a task never runs two outcome commands.
 import type { Random } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
 import { errorText } from '../timers/failed-timers.ts'
@@ -9,24 +12,34 @@ import type { StoredTimer } from '../timers/stored-timers.ts'
 import type { StoredTask, TaskState } from './stored-task.ts'
 import type { TaskError, TaskOutcome } from './task-outcome.ts'
 
-/** A lease is long enough to outlast an election. After a crash, another host restarts the task within this time. */
+/**
+ * The duration of a lease, which is long enough to outlast a leader election. If a host crashes,
+ * another host restarts its tasks once their leases have expired.
+ */
 export const TASK_LEASE_MS = 6_000
 export const BACKOFF_MS: Readonly<Record<'min' | 'max', number>> = { min: 1_000, max: 300_000 }
 /**
- * An expired lease does not count against `attempts`, because the function may never have started. It has a limit of its own,
- * or a task that crashes its process would crash the hosts in turn forever.
+ * A task fails once its lease has expired this many times, or `attempts` times if that is more.
+ *
+ * Expired leases are counted separately from failed attempts, because the function may never have
+ * started. They need a limit because a task that crashes its process would otherwise crash one host
+ * after another forever.
  */
 export const EXPIRIES_MAX = 10
 
-/** A `start` step carries the due time that its sender has seen, and is refused if another host has started the task first. */
+/**
+ * A `start` step carries the values of `at` and `started` that its sender has read. It is refused
+ * if they have changed, as they do when another host starts the task first.
+ */
 export type TaskStep =
   | ({ readonly step: 'start' } & Pick<TaskState, 'at' | 'started'>)
   | { readonly step: 'renew' | 'release' }
   | TaskOutcome
 
 /**
- * A request that only hosts send; gateways refuse its type. The response says whether it was accepted. A host of release
- * 0.3.0 responds with `EXPIRED`.
+ * A request to run one step. Only hosts send it, and it is refused if it comes from a remote
+ * client. The response says whether the step was accepted. A host of release 0.3.0 does not know
+ * this request, and responds with `EXPIRED`.
  */
 export type TaskRequest = TaskStep & {
   readonly type: 'task'
@@ -34,15 +47,21 @@ export type TaskRequest = TaskStep & {
   readonly lease: string
 }
 
-/** The batch that runs a step. */
+/** What a step needs from the batch of requests that it runs in. */
 export interface StepContext {
   readonly nowMs: number
   readonly random: Random
-  /** Replaces the task with `timer`, and records `error` for operators. */
+  /**
+   * Ends the task by replacing it with `timer`, or by deleting it if `timer` is `undefined`. If the
+   * task has failed, `error` is the error to record for operators.
+   */
   end(timer: StoredTimer | undefined, error?: TaskError): void
 }
 
-/** Changes a task, which must belong to a draft, and returns whether the request was accepted. */
+/**
+ * Applies a step to a task, and returns whether the request was accepted. `stored` must come from a
+ * draft, the proxy that records changes for replication.
+ */
 export function runTaskStep(
   stored: StoredTask,
   request: TaskRequest,
@@ -69,7 +88,9 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
-    // Only this attempt may repeat the refused call. If it is interrupted, it may have acted on a new refusal.
+    // `refusal` lets the attempt that starts here run a refused command again. Clear it, so that it
+    // applies to no later attempt. This attempt may get a new refusal and act on it before being
+    // interrupted, and the next attempt must then see that same refusal.
     if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {

@@ -1,4 +1,8 @@
-// The replicated record of failed timers and tasks, which an operator can retry or dismiss (ADR 106).
+// Reads and writes the failure log: the replicated list of failed timers and tasks, which an
+// operator can retry or dismiss (ADR 106).
+//
+// The functions that write the log must get `timers` from a draft, the proxy that records changes
+// for replication.
 import { errorOf } from '../../calls/messages.ts'
 import type { Response } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
@@ -9,23 +13,26 @@ const ERROR_LENGTH_MAX = 256
 const CAUSES_MAX = 3
 
 /**
- * The failed timers with their ids. Ids that are scheduled again are skipped, because a host of release 0.3.0 reschedules an
- * id without deleting its failure.
+ * Returns the entries of the failure log with their ids. An entry is skipped if a new timer or task
+ * has its id, because a host of release 0.3.0 reuses an id without deleting the old failure.
  */
 export function failedTimers(timers: StoredTimers): readonly (readonly [string, FailedTimer])[] {
-  // During a batch, a deleted member keeps its key, with the value `undefined`.
+  // A failure that the current batch of commands has deleted is still present as `undefined`.
   return Object.entries(failureLogIn(timers)?.failures ?? {}).filter(
     ([id, failed]) => (failed as unknown) !== undefined && timers[id] === undefined,
   )
 }
 
-/** The error of a response, short enough to store. */
+/** Formats the error of a response as "name: message", truncated for storage. */
 export function errorText(response: string | Response): string {
   const { error } = typeof response === 'string' ? (JSON.parse(response) as Response) : response
   return `${error?.name}: ${error?.message}`.slice(0, ERROR_LENGTH_MAX)
 }
 
-/** The causes of a thrown value, such as the refused connection behind "fetch failed". Never throws. */
+/**
+ * Formats the chain of causes of a thrown value, such as the refused connection behind "fetch
+ * failed". Never throws.
+ */
 export function causeText(thrown: unknown): string | undefined {
   const texts: string[] = []
   try {
@@ -35,7 +42,7 @@ export function causeText(thrown: unknown): string | undefined {
       texts.push(errorText({ error: errorOf(link) }))
     }
   } catch {
-    // A getter has thrown, which ends the chain.
+    // A getter of one of the errors has thrown. Return the causes collected so far.
   }
   return texts.join('; ') || undefined
 }
@@ -46,7 +53,7 @@ export function keptWork(member: StoredTimer | StoredTask): KeptWork {
   return { type: member.isOutcome ? 'outcome' : 'timer', json }
 }
 
-/** Records a failure. `timers` must belong to a draft. */
+/** Adds a failure to the log, and creates the log if necessary. */
 export function recordFailure(timers: StoredTimers, id: string, timer: FailedTimer): void {
   const { kind, at, name, user, key, error, cause, work } = timer
   const failed: FailedTimer = { kind, at, name, user, key, error, cause, work }
@@ -55,13 +62,16 @@ export function recordFailure(timers: StoredTimers, id: string, timer: FailedTim
   else failures[id] = failed
 }
 
-/** Deletes the failure of a timer, and returns whether there was one. `timers` must belong to a draft. */
+/** Deletes the failure with this id from the log, and returns whether it existed. */
 export function forgetFailure(timers: StoredTimers, id: string): boolean {
   const failures = failureLogIn(timers)?.failures
   return failures !== undefined && id in failures && delete failures[id]
 }
 
-/** Deletes a timer and its failure, and returns whether the timer was waiting. `timers` must belong to a draft. */
+/**
+ * Deletes the timer or task with this id, and any logged failure with this id. Returns whether the
+ * timer or task existed.
+ */
 export function cancelTimer(timers: StoredTimers, given: unknown): boolean {
   const id = String(given)
   forgetFailure(timers, id)

@@ -1,5 +1,6 @@
-// Dismisses the failed timers and tasks of a shard when they expire, exceed their limit, or take space that live data needs.
-// It runs on the leader.
+// A background job on a shard's leader that deletes entries from the log of failed timers and
+// tasks. It deletes failures that are older than `TTL_MS`, and further failures if the log exceeds
+// its limit on count or size. The size limit shrinks when other data fills the quota.
 import type { CallOptions } from '@quorate/core'
 import { RESOLVED } from '../../calls/messages.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
@@ -18,8 +19,16 @@ const PAUSE_MS = 1_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
 
 /**
- * The failures to drop. Failures that can be retried are kept first, and the functions share the space equally, so that one
- * that often fails cannot displace a nightly job. Each function keeps its latest failure until it expires, whatever its size.
+ * Selects the failures to delete: all expired failures, and as many others as it takes to meet
+ * `bytesMax` and `countMax`.
+ *
+ * Unexpired failures are grouped by function and by whether they can be retried (see `shareOf`).
+ * They are selected by these rules:
+ *
+ * 1. The newest failure of each group is never selected, even if the limits stay exceeded.
+ * 2. Failures that cannot be retried are selected before failures that can.
+ * 3. The group that takes the most bytes loses its oldest failure first. A function that fails
+ *    often therefore cannot push out the failures of a nightly job.
  */
 export function surplusOf(
   all: readonly IndexedFailure[],
@@ -55,7 +64,10 @@ export function surplusOf(
 export class FailureExpiry implements BackgroundWork {
   readonly #context: ProgramContext
   readonly #submit: SendRequests
-  /** The stamp of the failures when they were last found within their limits, and when the first of them expires. */
+  /**
+   * The result of the last check, if it found nothing to delete. No new check is needed while
+   * `FailureIndex.stamp` still equals `stamp`, until the oldest failure expires at `untilMs`.
+   */
   #checked: { readonly stamp: object; readonly untilMs: number } | undefined
   #comparedAtMs = -Infinity
 
@@ -73,8 +85,11 @@ export class FailureExpiry implements BackgroundWork {
   }
 
   /**
-   * Whether the failures now exceed their limits, which can happen when other shards and keys fill the quota. This is called
-   * at every change of the state, so it compares at most once per `PAUSE_MS`.
+   * Whether the failures exceed their limits although they have not changed since the last check.
+   * This happens when other data fills the quota, which lowers the size limit.
+   *
+   * This method is called at every change of the state. To stay cheap, it compares the limits at
+   * most once per `PAUSE_MS`, and returns `false` in between.
    */
   #hasLostSpace(): boolean {
     const { host, machine, failureBytesMax, failuresMax } = this.#context
@@ -106,7 +121,7 @@ export class FailureExpiry implements BackgroundWork {
     return PAUSE_MS
   }
 
-  /** Resolves with the number of dismissed failures that could have been retried. */
+  /** Deletes the failures, and resolves with how many of the deleted ones were retryable. */
   async #dismiss(failures: readonly IndexedFailure[]): Promise<number> {
     const { commandBytesMax } = this.#context.host.limits
     const send = requestBatcher(this.#submit, commandBytesMax)

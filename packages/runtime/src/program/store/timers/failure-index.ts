@@ -1,14 +1,18 @@
-// What a replica derives from its stored failures. They rarely change, so the summary is computed on demand.
+// An in-memory index of a shard's failed timers and tasks. Failures rarely change, so the summary
+// is computed on demand and cached until the next change.
 import { footprint } from '../../../json/values.ts'
 import { failedTimers } from './failed-timers.ts'
 import { FAILURES_ID, failureLogIn } from './stored-timers.ts'
 import type { FailedTimer, StoredTimers } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
 
-/** About what the record of a deleted key takes in addition to its only failure. */
+/**
+ * The estimated overhead of a record, which is added to the size of every failure. A failure can be
+ * the only reason why the record of a deleted key is still stored.
+ */
 const RECORD_BYTES = 1_024
 
-/** Numbers of failures, by kind and function. */
+/** The number of failures for each function name, separately for timers and tasks. */
 export type FailureCounts = Readonly<Record<'timer' | 'task', Map<string, number>>>
 
 export interface IndexedFailure extends TimerId {
@@ -20,15 +24,20 @@ interface Summary {
   readonly all: readonly IndexedFailure[]
   readonly counts: FailureCounts
   readonly bytes: number
-  /** The bytes that dropping failures is sure to free. The latest failure of each function is kept whatever its size. */
+  /**
+   * A lower bound on the bytes that deleting failures can free. It excludes the newest failure of
+   * each group (see `shareOf`), which is kept until it expires.
+   */
   readonly droppableBytes: number
 }
 
-/** The failures of a shard. */
 export class FailureIndex {
-  /** Replaced whenever a failure may have changed. */
+  /** A new object is assigned whenever a failure may have changed. Compare it by identity. */
   stamp: object = {}
-  /** The timers of each scope that has a failure log, by the key of its record. */
+  /**
+   * Each `timers` object that contains a failure log, by the key of its record. The shard's own
+   * `timers` object has the key `undefined`.
+   */
   readonly #scopes = new Map<string | undefined, StoredTimers>()
   readonly #entries = new WeakMap<FailedTimer, IndexedFailure>()
   #summary: Summary | undefined
@@ -41,7 +50,7 @@ export class FailureIndex {
     return (this.#summary ??= this.#summarize())
   }
 
-  /** Call it after the member `id` of a scope has changed. */
+  /** Updates the index. Call it after `timers[id]` has changed. */
   update(key: string | undefined, timers: StoredTimers, id: string = FAILURES_ID): void {
     const log = failureLogIn(timers)
     if (log === undefined) return this.remove(key)
@@ -80,8 +89,9 @@ export class FailureIndex {
 }
 
 /**
- * The group with which a failure shares its space. Each function has one group for failures that can be retried, and one for
- * the rest.
+ * Returns the name of the group that a failure belongs to when space is divided among failures.
+ * Each function has two groups: one for failures that can be retried, and one for those that
+ * cannot.
  */
 export function shareOf({ failed: { work, kind, name } }: IndexedFailure): string {
   return `${work === undefined}/${kind}/${name}`

@@ -1,4 +1,4 @@
-// Retries or dismisses a failure within a batch.
+// Executes a request to retry or dismiss a failed timer or task, as part of a batch of commands.
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
@@ -8,10 +8,16 @@ import type { StoredTimer, StoredTimers } from './stored-timers.ts'
 
 type Work = StoredTimer | StoredTask
 
-/** The idempotency keys that each batch has retried, which the index does not show yet. */
+/**
+ * For each batch, the idempotency keys of the tasks that it has retried. The task index does not
+ * contain these tasks until the batch is committed.
+ */
 const retried = new WeakMap<CommandRunner, Set<string>>()
 
-/** Returns whether the failure was resolved. A retry skips the quota check, because the retried work may be what frees space. */
+/**
+ * Retries or dismisses a failure, and returns whether the request took effect. A retry skips the
+ * quota check, because the retried timer or task may be the one that frees space.
+ */
 export function resolveFailure(
   runner: CommandRunner,
   { action, id, key, at }: ResolveRequest,
@@ -33,7 +39,10 @@ export function resolveFailure(
   return true
 }
 
-/** Whether the failure log holds nothing but `id`. During a batch, a deleted member keeps its key, with the value `undefined`. */
+/**
+ * Whether the failure log has no entry other than `id`. An entry that the current batch has deleted
+ * is still present as `undefined`, and does not count.
+ */
 function logsOnly(timers: StoredTimers, id: string): boolean {
   const { failures = {}, interrupted } = failureLogIn(timers) ?? {}
   for (const other in failures) if (other !== id && failures[other] !== undefined) return false
@@ -41,8 +50,9 @@ function logsOnly(timers: StoredTimers, id: string): boolean {
 }
 
 /**
- * Whether the shard already has a task with this idempotency key. An import can copy a failed task to a second key, but a
- * shard can run only one task per idempotency key.
+ * Whether `work` is a task whose idempotency key is already in use in this shard. An import can
+ * copy a failed task into a second record, but a shard can hold only one task per idempotency key.
+ * If the idempotency key is free, this function reserves it for the rest of the batch.
  */
 function isCopy(runner: CommandRunner, work: Work): boolean {
   if (!isTask(work)) return false
@@ -54,7 +64,10 @@ function isCopy(runner: CommandRunner, work: Work): boolean {
   return false
 }
 
-/** Makes kept work due again. A task gets all its attempts again. Identities and idempotency keys do not change. */
+/**
+ * Returns a copy of a failed timer or task that is due at `at`. A task's counts of failures and
+ * interruptions are reset. A timer keeps its identity, and a task keeps its idempotency key.
+ */
 function dueAgain(member: Work, at: number): Work {
   if (!isTask(member)) return { ...member, at }
   return { ...member, task: { ...member.task, at, failures: 0, expiries: 0, lease: undefined } }

@@ -1,61 +1,80 @@
-// The types that the member `timers` of a shard or record holds, and the only code that tells them apart.
+// The types of the entries in the `timers` object of a shard or record, and their type guards.
 //
-// Tasks and the failure log are stored among the timers, so that they are moved, backed up and cancelled
-// in the same way. Their bytes have a due time that never comes: hosts of release 0.3.0 take them for
-// timers, and replicate them without running them. The types leave that time out.
+// Besides timers, that object holds tasks and the failure log, so that they are moved, backed up
+// and cancelled by the same code as timers. Hosts of release 0.3.0 treat every entry as a timer.
+// Tasks and the failure log are therefore stored with a due time `at` that is never reached, so
+// that those hosts replicate them without running them. Their types do not declare that field.
 import type { Invocation } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
 
 /** The reserved id of the {@link FailureLog}. */
 export const FAILURES_ID = '\0quorate.failures'
 
-/** A command that runs at a time, in milliseconds since 1970. */
+/** A command that is scheduled to run at the time `at`, in milliseconds since 1970. */
 export interface StoredTimer extends Invocation {
   readonly at: number
-  /** The timers and tasks that the command starts derive their identities from this UUID; see `tasks/identities.ts`. */
+  /**
+   * The timer's UUID. The timers and tasks that its command starts derive their own UUIDs from it;
+   * see `tasks/identities.ts`.
+   */
   readonly identity?: string | undefined
-  /** Marks the `done` or `failed` command of a task. */
+  /** Set if this timer runs the outcome command (`done` or `failed`) of a finished task. */
   readonly isOutcome?: true
   readonly overdraft?: Overdraft
 }
 
-/** The bytes by which the result of a task was stored beyond the quota. Its command must free them, or wait for space. */
+/**
+ * Marks an outcome timer whose task result was stored although the quota was full. `task` is the
+ * task's name, and `bytes` is how much the result made the state grow.
+ *
+ * A timer's command may normally reuse the space of the deleted timer without a quota check. It may
+ * not reuse these `bytes`.
+ */
 export interface Overdraft {
   readonly task: string
   readonly bytes: number
 }
 
 /**
- * The timer or task that a retry puts back among the timers. It is kept as a string, which takes less memory and adds no
- * depth to the state.
+ * A copy of a failed timer or task, which a retry puts back into `timers`. The copy is a JSON
+ * string, because a string takes less memory than objects and adds no nesting depth to the state.
  */
 export interface KeptWork {
   readonly type: 'timer' | 'outcome' | 'task'
-  /** A {@link StoredTimer} or {@link StoredTask}. */
+  /** The JSON of a {@link StoredTimer} or {@link StoredTask}. */
   readonly json: string
 }
 
-/** A timer whose command has thrown, or a task that has failed, at the time `at`. */
+/**
+ * An entry of the failure log: a failed task, or a timer whose command has thrown. `at` is the time
+ * of the failure.
+ */
 export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 'key'> {
-  /** Absent for a timer. */
+  /** `'task'` for a failed task, and absent for a failed timer. */
   readonly kind?: 'task' | undefined
   readonly error: string
   /** The chain of the error's causes. */
   readonly cause?: string | undefined
-  /** Absent if a command has handled the failure, or a host of release 0.4.0 was in the cluster. */
+  /**
+   * The timer or task to run on a retry. It is absent, and no retry is possible, if the task has a
+   * `failed` command or if the cluster had a host of release 0.4.0 at the time of the failure.
+   */
   readonly work?: KeptWork | undefined
 }
 
 export interface FailureLog {
-  /** By the id of the timer or task. */
+  /** The failures, by the id of the failed timer or task. */
   readonly failures: Record<string, FailedTimer>
-  /** The ids of the interrupted runs, one per interruption, oldest first. */
+  /**
+   * The ids of slow commands whose host failed while running them, oldest first. An id appears once
+   * per interruption; see `limits/interruptions.ts`.
+   */
   readonly interrupted?: readonly string[]
 }
 
 export type TimersMember = StoredTimer | StoredTask | FailureLog
 
-/** The timers, tasks and failures of a shard or record, by id. */
+/** The timers, the tasks and the failure log of a shard or record, by id. */
 export type StoredTimers = Record<string, TimersMember | undefined>
 
 export function isTimer(member: TimersMember | undefined): member is StoredTimer {
@@ -75,7 +94,7 @@ export function newFailureLog(failures: FailureLog['failures']): FailureLog {
   return neverDue({ name: '', args: [], failures })
 }
 
-/** The stored form of a member that is not a timer. */
+/** Adds a due time that is never reached, so that no host runs a task or failure log as a timer. */
 export function neverDue<Member extends Invocation>(member: Member): Member {
   return { at: Number.MAX_SAFE_INTEGER, ...member }
 }

@@ -1,4 +1,5 @@
-// What a batch does with a timer that is due, or that an operator cancels.
+// Fires due timers, and cancels timers at an operator's request. Both happen as part of a batch, a
+// group of requests whose changes are committed together.
 import { footprint } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import {
@@ -15,16 +16,19 @@ import type { StoredTimer } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
 
 /**
- * A timer has no caller who could retry it. It is postponed by this long if space is short, or if this host lacks its
- * command.
+ * How long a timer is postponed if the quota is full or this host does not define its command. The
+ * timer must not fail in these cases, because it has no caller that would retry it.
  */
 const POSTPONE_MS = 5_000
 
 /**
- * Deletes a timer and runs its command, unless the batch has cancelled or postponed it.
+ * Deletes a due timer and runs its command. Does nothing if earlier work in the same batch has
+ * cancelled or rescheduled the timer.
  *
- * An old record is only migrated, and its timer stays due for the next batch. The migration may change the timer, and a
- * migration that fails or is stopped must not use it up. The record's later timers wait too, which keeps their order.
+ * If the timer's record has an old version, this call only migrates the record, and the timer fires
+ * in the next batch. The two steps are separate because the migration may change the timer, and
+ * because a failed migration must not consume the timer. The record's other due timers also wait
+ * for the next batch, so that they fire in order.
  */
 export function fireTimer(runner: CommandRunner, due: TimerId): void {
   const { machine } = runner
@@ -36,7 +40,7 @@ export function fireTimer(runner: CommandRunner, due: TimerId): void {
   if (!runner.migrate(due.key as string)) postpone(runner, due, timer)
 }
 
-/** Deletes a timer or its failure, and returns whether there was one. */
+/** Deletes the timer, task or logged failure with this id, and returns whether any existed. */
 export function cancelByOperator(runner: CommandRunner, { id, key }: TimerId): boolean {
   if (runner.machine.form.scopeOf(runner.machine, key)?.timers === undefined) return false
   let existed = false
@@ -51,11 +55,12 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   const { id, key = timer.key } = due
   const { refusals, failure, machine } = runner
   const identity = runner.identityOf(due, timer)
-  // A repeating timer stored by release 0.3.0 grows when it gets an identity. Allow that growth, so that it keeps firing on a
-  // full host.
+  // A timer stored by release 0.3.0 has no `identity`. If its command schedules it again, the new
+  // timer has that field and is larger. Exempt this growth from the quota check, so that a
+  // repeating timer keeps firing when the quota is full.
   const allowance = timer.identity === undefined ? footprint({}, 'identity', identity) : 0
   const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
-  // Copy the timer, because the command may change its arguments, which are part of the applied state.
+  // Copy the timer. The command may modify its arguments, and must not modify the stored ones.
   const call = JSON.parse(JSON.stringify({ ...timer, identity })) as StoredTimer
   const response = runner.invoke('timer', { ...call, key }, freed - (timer.overdraft?.bytes ?? 0))
   const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
@@ -71,7 +76,8 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
 }
 
 function postpone(runner: CommandRunner, { id, key }: TimerId, timer: StoredTimer): void {
-  // Store the identity now. An identity that is not yet stored is derived from the due time, which is about to change.
+  // Store the identity with the postponed timer. A timer without a stored identity derives it from
+  // its due time, so changing the due time would otherwise change the identity.
   const identity = runner.identityOf({ id, key }, timer)
   runner.changeTimers(
     key,

@@ -1,4 +1,4 @@
-// The timers, tasks and failures of a shard, as operators see them.
+// Lists the timers, tasks and failures of a shard for operators.
 import type { ShardId } from '@quorate/core'
 import type { Invocation } from '../../calls/messages.ts'
 import { failedTimers } from './failed-timers.ts'
@@ -6,37 +6,46 @@ import type { ProgramMachine } from '../../state/machine.ts'
 import { failureLogIn, isTask, isTimer } from './stored-timers.ts'
 import type { StoredTimers } from './stored-timers.ts'
 
-/** The arguments of larger work are not shown. The work is still kept, and can be retried. */
+/**
+ * A listing omits the arguments of a failed timer or task whose JSON is longer than this. The timer
+ * or task can still be retried.
+ */
 const SHOWN_LENGTH_MAX = 32_768
 
-/** Identifies a row. Timers and tasks share their ids. */
+/** Identifies a timer or task in a listing. Timers and tasks share one namespace of ids. */
 export interface TimerRef {
   readonly kind: 'timer' | 'task'
   readonly shard: ShardId
   readonly id: string
-  /** With `initial`, ids are unique in a shard, and the key is only that of the scheduling command. */
+  /**
+   * With `perKey`, the key of the record that holds the timer. With `initial`, the key of the
+   * command that scheduled it, which is informational because ids are unique within the shard.
+   */
   readonly key?: string | undefined
 }
 
-/** A timer or task as operators see it. Only a failure shows its arguments. */
+/** One row of a listing. Only the rows of retryable failures can include arguments. */
 export interface TimerRow extends TimerRef {
   readonly state: 'waiting' | 'running' | 'failed'
-  /** The number of a task's attempts that have started. */
+  /** For a task, how many attempts have started. */
   readonly attempt?: number | undefined
-  /** The function that the timer runs. */
+  /** The name of the timer's command or of the task's function. */
   readonly name: string
-  /** When the timer is due or has failed, or when the lease of a running task ends, in milliseconds since 1970. */
+  /**
+   * A time in milliseconds since 1970, whose meaning depends on `state`: the due time (`waiting`),
+   * the end of the task's lease (`running`), or the time of the failure (`failed`).
+   */
   readonly atMs: number
   readonly user?: string | undefined
   readonly error?: string | undefined
   readonly cause?: string | undefined
   readonly canRetry?: true | undefined
   readonly args?: readonly unknown[]
-  /** For an outcome command, the task's result or error. */
+  /** For a task's `done` or `failed` command, the result or error that the task passed to it. */
   readonly result?: unknown
 }
 
-/** Adds the arguments and the result to the row of a failure. */
+/** Adds `args`, and `result` if there is one, to the row of a retryable failure. */
 export function withKeptWork(machine: ProgramMachine, row: TimerRow): TimerRow {
   const work = row.canRetry && failureLogIn(machine.timersOf(row.key))?.failures[row.id]?.work
   if (work === undefined || work.json.length > SHOWN_LENGTH_MAX) return row
@@ -47,9 +56,11 @@ export function withKeptWork(machine: ProgramMachine, row: TimerRow): TimerRow {
 }
 
 /**
- * A promise among the rows resolves once more can be read, as in a `KeyScan`.
+ * Yields a row for each timer, task and failure. If records must first be read from disk, it yields
+ * a promise, which the caller must await before it continues.
  *
- * @param state - if given, rows in other states may be omitted. Failed and running work is then found without reading records from disk.
+ * @param state - the state that the caller is interested in. Rows in other states may be omitted.
+ *   With `failed` or `running`, this avoids reading records from disk.
  */
 export function* timerRows(
   machine: ProgramMachine,

@@ -1,6 +1,7 @@
-// Finds the timers that are due. The timers themselves are part of the replicated tree.
+// An in-memory priority queue that finds the timers that are due. It is only an index: the timers
+// themselves are stored in the replicated state.
 
-/** Identifies a timer in its shard. Only the timers of records have a key here. */
+/** Identifies a timer within its shard. `key` is set only if the timer belongs to a record. */
 export interface TimerId {
   readonly id: string
   readonly key?: string | undefined
@@ -10,11 +11,14 @@ type Timed = { readonly at: number }
 
 interface Slot extends TimerId {
   readonly at: number
-  /** Its position in the heap. */
+  /** The position of this slot in the heap array. */
   index: number
 }
 
-/** A binary heap of timers. Remove a timer before it is changed or deleted, and add it afterwards. */
+/**
+ * A binary min-heap of timers, ordered by due time. Call `remove` before changing or deleting a
+ * stored timer, and `add` after changing it.
+ */
 export class TimerQueue {
   readonly #heap: Slot[] = []
   readonly #slots = new Map<Timed, Slot>()
@@ -23,7 +27,7 @@ export class TimerQueue {
     return this.#heap.length
   }
 
-  /** The time of the first timer; `Infinity` without one. */
+  /** The earliest due time, or `Infinity` if the queue is empty. */
   get nextAt(): number {
     return this.#heap[0]?.at ?? Infinity
   }
@@ -43,7 +47,7 @@ export class TimerQueue {
     return true
   }
 
-  /** The first timers that are due, in order of time. */
+  /** Returns up to `countMax` due timers, earliest first. They stay in the queue. */
   due(nowMs: number, countMax: number): readonly TimerId[] {
     const found: Slot[] = []
     while (found.length < countMax && this.#heap.length > 0 && this.nextAt <= nowMs)
@@ -62,7 +66,9 @@ export class TimerQueue {
     return slot
   }
 
-  /** Puts a slot at a free position, and moves it up or down to where it belongs. */
+  /**
+   * Inserts a slot at the vacant position `free`, and sifts it up or down to restore heap order.
+   */
   #settle(slot: Slot, free: number): void {
     let index = free
     for (; index > 0 && this.#slot((index - 1) >> 1).at > slot.at; index = (index - 1) >> 1)
