@@ -1,4 +1,5 @@
-// The application's code on one host, and how its functions are called.
+// Defines a program, which is the application's code on one host: its commands, queries, migrations
+// and initial state. The functions in this file call that code.
 import { QuorateError } from '@quorate/core'
 import { setArguments } from '../json/assigned.ts'
 import { guardingBuiltIns } from '../json/built-ins.ts'
@@ -12,33 +13,39 @@ import type { TimeLimitOptions, TimeLimits } from './limits/time-limits.ts'
 
 const ARGUMENTS_MAX = 131_072
 
-/** Functions of a state, by name. */
+/** Commands or queries by name. Each function takes the state as its first argument. */
 export type Functions = Readonly<Record<string, (state: never, ...args: never[]) => unknown>>
 
 /** A validated definition of a program. */
 export interface Program {
   readonly version: number
-  /** The state of a new shard, or with `perKey` of a new record. */
+  /** The initial state of a new shard. In a store with `perKey`, that of each new record. */
   readonly initial: Container
-  /** The option that has defined the state. It selects the machine's `StateForm`. */
+  /**
+   * The option of the definition that supplied the initial state. With `initial`, all keys of a
+   * shard share one state. With `perKey`, each key has its own record.
+   */
   readonly form: 'initial' | 'perKey'
   /** The commands and queries that remote callers must not reach. */
   readonly internal: readonly string[]
   readonly commands: Functions
   readonly queries: Functions
   readonly limits: TimeLimits
-  /** The migrations by target version. `null` means that the state needs no change for that version. */
+  /**
+   * The migrations by target version. `null` means that the state needs no change for that version.
+   */
   readonly migrations: Readonly<Record<number, ((state: never) => unknown) | null>>
-  /** See the options of `defineStore`. */
+  /** This field and the next two hold the `defineStore` options of the same names. */
   readonly migrationDefaults?: 'before' | 'after' | undefined
   readonly migrationFailuresMax?: number | undefined
   readonly idempotencyWindowMs?: number | undefined
   /**
-   * Whether the functions get a context as `this`, and may be nondeterministic, so that they are never logged for replay.
-   * Otherwise `this` is the object that holds them.
+   * Whether commands and queries receive a context object as `this`. Such functions may be
+   * nondeterministic, so their calls are never written to the log for every replica to run. If
+   * false, `this` is the `commands` or `queries` object.
    */
   readonly hasContext: boolean
-  /** Checks a caller's arguments, and returns those that the function gets. */
+  /** Validates a caller's arguments, and returns the arguments to pass to the function. */
   validate?(name: string, args: unknown[]): unknown[]
 }
 
@@ -71,11 +78,17 @@ export function programOf(
   }
 }
 
-/** Calls a function and returns its response. Throws what the function throws. */
+/**
+ * Calls a command or query, and returns its result as a JSON response. Throws if the function
+ * throws. The call is guarded against changes to JavaScript's built-in objects.
+ */
 export const invoke: typeof invokeUnguarded = (program, kind, call, state, context) =>
   guardingBuiltIns(() => invokeUnguarded(program, kind, call, state, context), true)
 
-/** Does not guard the built-in objects, since a replayed command must have the same result in every release. */
+/**
+ * Like {@link invoke}, but does not guard the built-in objects. Commands that are replayed from the
+ * log use this function, because they must have the same result in every release.
+ */
 export function invokeUnguarded(
   program: Program,
   kind: 'command' | 'query' | 'timer',
@@ -94,14 +107,17 @@ export function invokeUnguarded(
   if (args.length > ARGUMENTS_MAX)
     throw new QuorateError('LIMIT_EXCEEDED', `a call must have at most ${ARGUMENTS_MAX} arguments`)
   const self = program.hasContext ? context : functions
-  // `Array.from` is many times slower on an object that is not an array.
+  // Copy the arguments with a loop, because `Array.from` is many times slower on an array-like
+  // object.
   const given: unknown[] = []
   while (given.length < args.length) given.push(args[given.length])
-  // A timer's arguments are not validated. They come from a command, and may already be the outputs of a schema.
+  // A timer's arguments are not validated. They come from the command that scheduled the timer, so
+  // a schema may already have converted them.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
   setArguments(checked)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
-  // Nobody reads a timer's result. A promise is still refused, because it means that the command has not finished.
+  // A timer has no caller, so its result is discarded. A promise is still passed on and causes an
+  // error, because commands must be synchronous.
   return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
 }
 
@@ -115,7 +131,10 @@ export function migrationsAfter(
   )
 }
 
-/** Calls a migration function. Throws what it throws, or if it returns a new state. */
+/**
+ * Calls a migration function, which must change `state` in place. Throws if the migration throws or
+ * returns a new state.
+ */
 export function runMigration(
   migration: (state: never) => unknown,
   state: unknown,
@@ -124,7 +143,8 @@ export function runMigration(
   const before = Object.values(state as Container)
   const result = guardingBuiltIns(() => migration.call(context, state as never))
   if (isPromise(result)) result.then(ignore, ignore)
-  // An arrow function may return the field that it has assigned.
+  // An arrow function such as `(state) => (state.items = [])` returns the value that it assigns.
+  // That value is not a new state, so it is allowed.
   const isNewField = (): boolean =>
     Object.values(state as Container).includes(result) && !before.includes(result)
   if (isContainer(result) && result !== state && !isNewField())

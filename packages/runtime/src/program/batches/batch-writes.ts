@@ -1,6 +1,9 @@
-// The writes of a batch: they change the applied state, are collected as steps for the log, and are undone.
+// Tracks the writes of a batch of commands. Each write changes the replica's state in place, so
+// that later commands of the batch see it, and is recorded as JSON steps for the log. All writes
+// are undone before the batch is proposed.
 //
-// A time limit can stop a batch anywhere. Each write is therefore listed before it is made, and undoing it twice is safe.
+// A time limit can stop a batch at any instruction. Each write is therefore added to the undo list
+// before it is made, and undoing a write twice is safe.
 import { deleteText, setText } from '../../json/changes.ts'
 import { Draft } from '../../json/draft.ts'
 import type { AddedKeys } from '../../json/draft.ts'
@@ -16,14 +19,14 @@ const STEPS_PER_LINE = 2_048
 const RECORDS_PATH = '["state"]'
 
 export class BatchWrites {
-  /** The length of the steps, in characters. */
+  /** The total length of the recorded steps, in characters. */
   length = 0
-  /** The change of the state's footprint, in bytes. */
+  /** How much the writes have changed the estimated size of the state, in bytes. */
   growth = 0
   readonly #machine: ProgramMachine
   readonly #steps: string[] = []
   readonly #writes: Pick<Draft, 'undo'>[] = []
-  /** The key and the growth of each finished write. */
+  /** The key and the size change of each completed write, at the same index as in `#writes`. */
   readonly #growths: (readonly [key: string | undefined, bytes: number])[] = []
   readonly #added: AddedKeys = new Map()
 
@@ -44,7 +47,9 @@ export class BatchWrites {
   }
 
   /**
-   * Lets `write` change a scope through a draft, and returns whether anything changed. If it throws, the caller must roll back.
+   * Calls `write` with a draft, which is a proxy that records changes. The draft covers the scope
+   * of `key`: the state and timers of one record, or those of the whole shard. Returns whether
+   * anything changed. If this throws, the caller must roll back.
    *
    * @param key - selects the record in a store with `perKey`
    * @param guardsAssigned - whether `write` runs a function of the application; see {@link Draft}
@@ -55,7 +60,8 @@ export class BatchWrites {
     guardsAssigned: boolean = false,
   ): boolean {
     const { tree, form } = this.#machine
-    // The draft starts at the scope instead of the root, which saves two proxies for each command on a record.
+    // The draft starts at the scope instead of the tree's root. This saves creating two proxies for
+    // each command on a record.
     const scope = form.scopeOf(this.#machine, key) as Container
     const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, form.positionOf(key))
     this.#writes.push(draft)
@@ -72,7 +78,8 @@ export class BatchWrites {
     const [before, wasInPlace] = [this.#machine.records.get(key), key in records]
     const text = record && JSON.stringify(record)
     const after: unknown = text && withoutPrototypes(JSON.parse(text))
-    // As in a draft, a deleted key stays in place, so that the undo restores the order of the keys.
+    // To delete a record, set its property to `undefined` instead of removing it. The property then
+    // keeps its position, so an undo restores the original order of the keys.
     this.#writes.push({
       undo: () => void (wasInPlace ? (records[key] = before) : delete records[key]),
     })
@@ -81,7 +88,10 @@ export class BatchWrites {
     this.#grow(key, footprint(records, key, after) - footprint(records, key, before))
   }
 
-  /** The growth of each record since a savepoint. A shared state has the key `null`. */
+  /**
+   * Returns the size change of each record since a savepoint, in bytes. In a store with `initial`,
+   * the shard's single state is listed under the key `null`.
+   */
   growthsSince({ writes }: Savepoint): ReadonlyMap<string | null, number> {
     const growths = new Map<string | null, number>()
     for (const [key = null, bytes] of this.#growths.slice(writes, this.#writes.length)) {
@@ -104,7 +114,7 @@ export class BatchWrites {
     this.growth = growth
   }
 
-  /** Undoes all but the first `kept` writes. The steps stay. */
+  /** Undoes all but the first `kept` writes. The recorded steps are kept for the log. */
   undo(kept: number = 0): void {
     for (; this.#writes.length > kept; this.#writes.pop()) this.#writes.at(-1)?.undo()
   }

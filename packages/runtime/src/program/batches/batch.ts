@@ -1,5 +1,7 @@
-// Runs commands on the applied state, collects their effects, and undoes them. A batch must be used and undone without
-// an `await`. Its responses count only once its effects are applied at the revision that it has read.
+// A batch runs commands on the replica's state, collects their effects for the log, and then undoes
+// them. It must be filled and undone without an `await` in between, so that no other code sees the
+// uncommitted changes. Its responses are valid only once its log entry has been applied, which
+// happens only if the state has not changed in the meantime.
 import { CommandRunner } from './command-runner.ts'
 import type { BatchContext } from './command-runner.ts'
 import type { Step } from '../state/entries.ts'
@@ -21,12 +23,18 @@ import type { Outcome } from '../calls/stacks.ts'
 
 export class Batch {
   readonly #runner: CommandRunner
-  /** The responses of this batch by session and sequence number, for a retry that arrives in the same batch. */
+  /**
+   * The responses of this batch, by session and sequence number. They answer a retry that arrives
+   * in the same batch as the original call.
+   */
   readonly #responses = new Map<string, Map<number, string>>()
-  /** The floors that this batch gives to sessions. */
+  /**
+   * The new floor of each session in this batch. The floor is the lowest sequence number that the
+   * session's client still waits for.
+   */
   readonly #floors = new Map<string, number>()
   #repeatedLength = 0
-  /** The sessions that this batch ends, by end user. */
+  /** The ids of the sessions that this batch ends, by the end user who owns them. */
   readonly #ended = new Map<string, readonly string[]>()
   #opened = 0
 
@@ -34,7 +42,10 @@ export class Batch {
     this.#runner = new CommandRunner(context, nowMs)
   }
 
-  /** The length of the effects and repeated responses, in characters. */
+  /**
+   * The size of the batch in characters: its effects, plus the stored responses that it returns to
+   * retries.
+   */
   get length(): number {
     return this.#runner.writes.length + this.#repeatedLength
   }
@@ -49,7 +60,8 @@ export class Batch {
   }
 
   /**
-   * Runs a request, unless it has run before, and returns its response. Throws if it cannot run now.
+   * Runs a request and returns its response. A call that has already run gets its stored response
+   * instead. Throws if the request cannot run at present.
    *
    * @param failure - if given, the request's function does not run and fails with this error
    */
@@ -74,7 +86,10 @@ export class Batch {
     this.#charging(this.#ownerOf({ id, key }), () => fireTimer(this.#runner, { id, key }))
   }
 
-  /** Deletes expired receipts until the batch has the given length. */
+  /**
+   * Deletes expired receipts, which are the stored responses to idempotency keys. Stops once the
+   * batch is longer than `lengthMax`.
+   */
   expireReceipts(nowMs: number, lengthMax: number): void {
     for (const id of this.#runner.machine.callers.expired(nowMs)) {
       this.#runner.callers.put('receipts', id, null)
@@ -88,8 +103,8 @@ export class Batch {
   }
 
   /**
-   * Runs `work` and updates the users' charges. Every change passes through here, so that a user's bytes are released no
-   * matter who deletes them.
+   * Runs `work`, and updates the count of bytes that each user stores. Every request and timer runs
+   * through this method, so a user's count goes down no matter who deletes the data.
    */
   #charging<T>(payer: Payer, work: () => T): T {
     const { writes, callers } = this.#runner
@@ -106,13 +121,16 @@ export class Batch {
     return this.#ownerOf(this.#runner.machine.tasks.get(request.idempotencyKey))
   }
 
-  /** The user who has started a timer or task. */
+  /** Returns the user who started a timer or task, and who is charged for the data that it adds. */
   #ownerOf(timer: TimerId | undefined): Payer {
     const stored = timer && this.#runner.machine.timersOf(timer.key)[timer.id]
     return stored !== undefined && 'user' in stored ? { user: stored.user } : {}
   }
 
-  /** Predicts the id that `Sessions.open` will assign. The revision check ensures that no other batch opens a session first. */
+  /**
+   * Adds the step that opens a session, and responds with the id that `Sessions.open` will assign.
+   * The predicted id is correct, because this batch is ignored if another batch is applied first.
+   */
   #open({ nonce, user }: OpenRequest): string {
     this.#add(['open', ownedBy(user, `${nonce}`)])
     return valueResponse(`${this.#runner.machine.sessions.opened + ++this.#opened}-${nonce}`)
@@ -129,7 +147,8 @@ export class Batch {
     this.#repeatedLength += earlier?.length ?? 0
     if (earlier !== undefined) return earlier
     const floor = Math.max(call.floor, this.#floors.get(session) ?? 0)
-    // The client has given up this call, and a later call of its key may have run.
+    // The client has abandoned this call. It must not run, because a later call to the same key may
+    // already have run.
     if (seq < floor) return EXPIRED
     const isOpen = (other: number): boolean =>
       other >= floor && !responses.has(other) && sessions.awaits(session, other)
@@ -139,8 +158,8 @@ export class Batch {
       idempotencyKey === undefined
         ? this.#runner.invoke('command', call)
         : invokeOnce(this.#runner, call, idempotencyKey)
-    // Store a response for each skipped call, so that it can never run. The client has given up the call and does not read
-    // that response.
+    // `skips` lists earlier calls that the client has abandoned. Store a placeholder response for
+    // each of them, so that they can never run after this call.
     for (const skipped of skips ?? []) {
       if (!isOpen(skipped)) continue
       responses.set(skipped, EXPIRED)
@@ -153,8 +172,9 @@ export class Batch {
   }
 
   /**
-   * Ends the oldest sessions of a user who has too many stored responses, and returns their ids. A user who never
-   * acknowledges responses would otherwise fill the session table and evict everyone else.
+   * Ends the least recently used sessions of a user who has too many stored responses, and returns
+   * their ids. Without this limit, a user who never acknowledges responses could fill the session
+   * table and evict all other users' sessions.
    */
   #endExcess(user: string): readonly string[] {
     const known = this.#ended.get(user)
@@ -170,7 +190,10 @@ export class Batch {
   }
 }
 
-/** The response of a sealed shard. Its state never changes, so any replica knows for certain whether a call has run. */
+/**
+ * Returns the response to a request for a sealed shard, which a reshard has permanently stopped.
+ * The state of such a shard is final, so any replica knows for certain whether a call has run.
+ */
 export function sealedResponse({ sessions }: BatchContext['machine'], text: string): string {
   const request = JSON.parse(text) as BatchRequest
   if (request.type !== 'call') return MOVED
@@ -179,7 +202,10 @@ export function sealedResponse({ sessions }: BatchContext['machine'], text: stri
   return sessions.responseTo(session, request.seq) ?? MOVED
 }
 
-/** The id under which a session is stored. It includes the user, so that a client cannot name another user's session. */
+/**
+ * The id under which a session is stored. It includes the user, so that a client cannot name
+ * another user's session.
+ */
 function ownedBy(user: string | undefined, id: string): string {
   return user === undefined ? id : `${id.replaceAll('@', '')}@${user}`
 }

@@ -1,4 +1,5 @@
-// Runs the application's functions within a batch. Each either succeeds and fits the quota, or changes nothing.
+// Runs the application's functions within a batch. A function either succeeds and fits the storage
+// quota, or all its changes are undone.
 import type { QuorateError } from '@quorate/core'
 import { valueAt, watchErasure } from '../../json/new-fields.ts'
 import type { Field } from '../../json/new-fields.ts'
@@ -28,13 +29,13 @@ import type { StoredRecord } from '../store/records/record.ts'
 import { errorText } from '../store/timers/failed-timers.ts'
 import { isTimer } from '../store/timers/stored-timers.ts'
 
-/** What a batch needs of its replica. */
+/** The parts of the replica's context that a batch needs. */
 export type BatchContext = Pick<
   ProgramContext,
   'machine' | 'checkGrowth' | 'checkOutcomeGrowth' | 'keepsWork' | 'store'
 >
 
-/** The members of a call that limit its growth. */
+/** The fields of a call that determine how much data its user may store. */
 type Caller = Pick<CallRequest, 'user' | 'bytesMax'>
 
 export class CommandRunner {
@@ -43,7 +44,10 @@ export class CommandRunner {
   readonly callers: CallerRows
   readonly #randomIdentities: Identities
   readonly outcomes: Outcome[] = []
-  /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
+  /**
+   * The keys whose due timers must wait for the next batch, because this batch has tried to migrate
+   * their records; see `timer-firing.ts`.
+   */
   readonly deferredKeys: Set<string | undefined> = new Set()
   /** While this error is set, functions do not run and fail with it instead. */
   failure: Error | undefined
@@ -52,7 +56,7 @@ export class CommandRunner {
   readonly #context: BatchContext
   readonly #nowMs: number | undefined
   readonly #erased: Field[] = []
-  /** Set if the current function has asked for the time while it is unknown. */
+  /** Set if the running function has called `now` while the cluster time is unknown. */
   #timeError: QuorateError | undefined
 
   constructor(context: BatchContext, nowMs: number | undefined) {
@@ -69,7 +73,10 @@ export class CommandRunner {
     throw (this.#timeError = unknownTimeError())
   }
 
-  /** Like `now`, for use outside the application's functions. */
+  /**
+   * Returns the cluster time, or throws if it is unknown. Unlike `now`, this does not set
+   * `#timeError`, so use it outside the application's functions.
+   */
   requireTime(): number {
     if (this.#nowMs === undefined) throw unknownTimeError()
     return this.#nowMs
@@ -84,10 +91,12 @@ export class CommandRunner {
   }
 
   /**
-   * Runs a command and returns its response. Throws if it needs the time, which is unknown.
+   * Runs a command and returns its response, which holds the error if the command has failed.
+   * Throws only if the command needs the cluster time, and that time is unknown.
    *
-   * @param freed - the bytes that the command may use even on a full host
-   * @param receiptBytes - the space that storing a response will take
+   * @param freed - the bytes that the command may add without a quota check
+   * @param receiptBytes - returns the bytes needed to store a response under the call's idempotency
+   * key
    */
   invoke(
     kind: CommandKind,
@@ -125,7 +134,11 @@ export class CommandRunner {
     return response
   }
 
-  /** Brings a record up to date, or stores why that fails. Returns `false` if there is no space for it. */
+  /**
+   * Migrates a record to the program's version, or adds its missing default fields. If the
+   * migration fails, the error is stored in the record. Returns `false` if the quota has no space
+   * for the updated record.
+   */
   migrate(key: string): boolean {
     const { machine, writes, refusals } = this
     const { program } = machine
@@ -149,7 +162,9 @@ export class CommandRunner {
 
   storeMigrated(key: string, record: StoredRecord): void {
     const { program, shard } = this.machine
-    // A migration that schedules a stored timer again only converts it. The timer may have fired before a restore.
+    // If the migration schedules a timer whose id the record already has, the timer keeps its
+    // identity, from which its tasks derive their idempotency keys. The timer may already have
+    // fired before a restore from a backup, and its tasks must then get the same keys again.
     const ofTimer = (id: string): string => {
       const stored = record.timers?.[id]
       return isTimer(stored)
@@ -162,14 +177,20 @@ export class CommandRunner {
     if (migrated.state === undefined) deleteRecord(this, key)
   }
 
-  /** Changes the timers of the shard, or of a key in a store with `perKey`. Returns the growth of the state. */
+  /**
+   * Changes the timers of the shard, or of a key in a store with `perKey`. Returns the change in
+   * the state's size, in bytes.
+   */
   changeTimers(key: string | undefined, change: (timers: StoredTimers) => void): number {
     const { growth } = this.writes
     this.machine.form.change(this, key, (scope) => change(timersOf(scope)))
     return this.writes.growth - growth
   }
 
-  /** Makes changes that run no function of the application, or throws and makes none. */
+  /**
+   * Calls `change`, which must not run a function of the application. If `change` throws, or if
+   * `needsQuota` is set and the quota is exceeded, this undoes the writes and throws.
+   */
   atomically(needsQuota: boolean, change: () => void): void {
     const before = this.writes.savepoint()
     try {
@@ -182,13 +203,14 @@ export class CommandRunner {
   }
 
   /**
-   * Calls a command's function on the scope of its key.
+   * Calls a command's function on the record of the call's key, or on the shard's shared state.
    *
    * @param standIn - an object to pass to the command instead of its state
    */
   run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): RunResult {
     const { program, shard } = this.machine
-    // A client must not choose an identity by adding it to its request.
+    // The timers and tasks that a timer's command creates derive their identities from that timer.
+    // Ignore the field `identity` in other calls, because a client could have set it.
     const parent = kind === 'timer' ? (call as StoredTimer).identity : undefined
     const identities = parent === undefined ? this.#randomIdentities : derivedIdentities(parent)
     const { user, key } = call
@@ -203,8 +225,8 @@ export class CommandRunner {
   }
 
   /**
-   * Runs code of the application. If `this.now()` has thrown because the time is unknown, this throws even if the code has
-   * caught that error, so that the code runs again later.
+   * Runs code of the application. If `this.now()` has thrown because the cluster time is unknown,
+   * this rethrows that error even if the code has caught it. The code then runs again later.
    */
   #guarded<T>(code: () => T): T {
     const result = code()
@@ -212,9 +234,10 @@ export class CommandRunner {
     return result
   }
 
-  /** Undoes a function that has thrown, and returns its response. */
+  /** Undoes the writes of a function that has thrown, and returns the error response. */
   #abort(thrown: unknown, before: Savepoint): string {
-    // Build the response before the rollback, because the error's `code` may refer to a part of the draft.
+    // Build the response before the rollback, because the error's `code` may refer to a part of the
+    // state that the rollback changes.
     const response = errorResponse(thrown)
     this.writes.rollBack(before)
     const timeError = this.#timeError
@@ -223,13 +246,16 @@ export class CommandRunner {
     return response
   }
 
-  /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
+  /**
+   * Throws unless the data added since `before`, plus `extra` bytes, fits both the caller's storage
+   * limit and the quota.
+   */
   #admit(caller: Caller, before: Savepoint, extra: number, mayExceedQuota?: boolean): void {
     checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
     this.#reserve(extra, caller.bytesMax !== undefined, mayExceedQuota)
   }
 
-  /** Throws unless the growth of the batch fits the quota. */
+  /** Throws unless the data added by the whole batch, plus `extra` bytes, fits the quota. */
   #reserve(extra: number = 0, isLimitedUser?: boolean, mayExceedQuota: boolean = false): void {
     const { checkGrowth, checkOutcomeGrowth = checkGrowth } = this.#context
     const check: typeof checkGrowth = mayExceedQuota ? checkOutcomeGrowth : checkGrowth
@@ -242,8 +268,10 @@ export class CommandRunner {
   }
 
   /**
-   * Removes erased fields from the declared `initial`, so that the release that has them adds them again. For example,
-   * `state.stats = { count: 0 }` in old code erases a new field `stats.max`.
+   * Handles fields that a command has erased because this host's code does not know them. For
+   * example, `state.stats = { count: 0 }` in old code erases a field `stats.max` that newer code
+   * has added. This removes such fields from `Ledger.initial`, so that a host with the newer code
+   * sees them as new and adds them again.
    */
   #undeclare(fields: readonly Field[]): void {
     if (fields.length === 0) return

@@ -1,12 +1,14 @@
 // Runs the commands and timers of a group on this host, one batch at a time.
 //
-// The executor runs a batch on the applied state, undoes it, and proposes its effects. The state
-// changes only when that entry is applied, here as on every other replica. If another entry has
-// changed the revision first, the batch is ignored and its requests run again. Safety therefore
-// depends neither on leadership nor on a fresh state: two executors at once only waste work.
-// `machine.ts` has the whole argument.
+// The executor runs a batch on the local state, undoes it, and proposes its effects as a log entry.
+// The state changes only when that entry is applied, here as on every other replica. The entry
+// names the revision that the batch has read, which is the log index of the state's last change. If
+// another entry changes the revision first, the batch is ignored and its requests run again.
 //
-// Only one batch is in flight, because the next must read the state that this batch produces.
+// Safety therefore requires neither leadership nor an up-to-date state. If two hosts execute at the
+// same time, they only waste work. `machine.ts` explains this in full.
+//
+// Only one batch is in flight, because the next batch must read the state that it produces.
 import { QuorateError } from '@quorate/core'
 import { retry } from '../../time/retry.ts'
 import { ignore, within } from '../../time/waiting.ts'
@@ -32,28 +34,37 @@ import type { TimerId } from '../store/timers/timers.ts'
 import { isTimer } from '../store/timers/stored-timers.ts'
 
 const BATCH_TIMERS_MAX = 256
-/** A batch blocks the event loop, so it takes no more requests after this time. */
+/** A batch blocks the event loop, so it accepts no further requests once it has run this long. */
 const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
-/** A batch that takes this long counts as slow: the watchdog may have announced it, and other hosts then wait for it. */
+/**
+ * A batch that takes this long counts as slow. The watchdog thread may have reported it to the
+ * other hosts, which then wait for its effects (see `slow-functions.ts`).
+ */
 const SLOW_MS = 200
-/** Above this queue size, new requests are kept only as text, because parsed JSON can be thirty times as large. */
+/**
+ * Once the queue holds this many bytes, new requests are kept only as text, because parsed JSON can
+ * be thirty times as large.
+ */
 const PARSED_BYTES_MAX = 262_144
 
-/** The response to a request, or why it has not run. */
+/** The JSON response to a request, or the error that prevented a response. */
 export type Result = string | Error
 
-/** Requests that arrived together. Without any, the job only runs due timers. */
+/** Requests that arrived together. A job without requests starts a batch for the due timers. */
 interface Job {
   readonly requests: readonly string[]
-  /** The requests that are already parsed. Each is used for only one run, because a command may change its arguments. */
+  /**
+   * The parsed form of each request, if available. A parsed request is used for only one run,
+   * because the command may change its arguments.
+   */
   readonly parsed: (object | undefined)[]
   readonly user: string | undefined
   readonly bytes: number
   readonly untilMs: number
-  /** The results of the first requests, which are final. */
+  /** The final results so far. `results[i]` belongs to `requests[i]`. */
   readonly results: Result[]
-  /** The length of all their responses, in characters. */
+  /** The total length of the job's responses so far, in characters. */
   length: number
   resolve(results: readonly Result[]): void
 }
@@ -68,7 +79,7 @@ interface Round {
   readonly beganMs: number
   readonly nowMs: number | undefined
   readonly begin: Begin
-  /** The results that count once the batch is applied. */
+  /** The results of each job in this batch. They become final only if the batch is applied. */
   readonly pending: Map<Job, Result[]>
   /** The function that started last. */
   running?: readonly [Work, Run] | undefined
@@ -81,9 +92,15 @@ export class Executor {
   #requests = 0
   #bytes = 0
   #isRunning = false
-  /** Set after slow timers have used up a whole batch. The next batch then skips timers if requests are waiting. */
+  /**
+   * Set when slow timers have used up the time of a whole batch. If requests are waiting, the next
+   * batch then runs no timers.
+   */
   #isTurnOfRequests = false
-  /** The value of `slow.blockedAtMs` at the last catch-up. A later value means that the local state may be stale. */
+  /**
+   * The value of `slow.blockedAtMs` when this replica last caught up with the log. If a slow
+   * function has blocked the host since then, the local state may be stale.
+   */
   #caughtUpAfterMs = -Infinity
 
   constructor(context: ProgramContext, migrator: { readonly isClaimed: boolean }) {
@@ -91,7 +108,10 @@ export class Executor {
     this.#migrator = migrator
   }
 
-  /** Resolves with a result for each request. No request starts after `timeoutMs`. */
+  /**
+   * Queues requests, and resolves with a result for each. A request that has not started within
+   * `timeoutMs` fails without running.
+   */
   run(
     requests: readonly string[],
     bytes: number,
@@ -106,8 +126,8 @@ export class Executor {
       this.#requests / limits.pendingCallsMax,
       this.#bytes / limits.uncommittedBytesMax,
     )
-    // A full queue still admits one job of each other user, so that one user cannot lock out the
-    // rest. Twice the limit bounds the queue, however many users there are.
+    // A full queue still admits a job from a user who has none queued, so that one user cannot lock
+    // out all others. At twice the limit, the queue admits nothing.
     if (load >= 2 || (load >= 1 && this.#jobs.some((job) => job.user === user)))
       throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
     this.#requests += requests.length
@@ -129,8 +149,9 @@ export class Executor {
   }
 
   /**
-   * Defers the next batch until the host has read its sockets, so that the requests of all connections share the batch.
-   * Deferring also takes the batch out of the asynchronous context of the caller that happens to be first.
+   * Schedules the next batch. The batch is deferred until the host has read its sockets, so that it
+   * includes the requests of all connections. Deferring also keeps the batch from inheriting the
+   * asynchronous context of the first caller.
    */
   #schedule(): void {
     this.#isRunning = this.#jobs.length > 0
@@ -139,7 +160,7 @@ export class Executor {
 
   async #step(): Promise<void> {
     const { machine } = this.#context
-    // The rest of the host's turn may bring more requests.
+    // Wait for one microtask, because callbacks that are already queued may add more requests.
     await Promise.resolve()
     try {
       if (machine.applying !== undefined) await machine.applying
@@ -164,8 +185,9 @@ export class Executor {
   }
 
   /**
-   * Makes the state fit this host's program, or throws if their versions differ. It catches up
-   * first, because the state may only seem unfit on a replica that lags.
+   * Proposes an entry that declares this program's version and initial state, so that the state
+   * gets any new fields. Throws if the state has another version than the program. The replica
+   * catches up with the log first, because the mismatch may only be due to lag.
    */
   async #declareProgram(): Promise<void> {
     const { machine, name, host } = this.#context
@@ -185,9 +207,10 @@ export class Executor {
    * - An error: its requests fail with that error. After `OUTCOME_UNKNOWN` the batch may still be
    *   applied, so the clients retry in the same sessions.
    *
-   * No response leaves earlier, not even that of a command that has thrown or changed nothing. A
-   * deposed leader could otherwise respond "seat taken" from its old state, after the seat was
-   * released. A batch with requests is therefore proposed even if it has no effects.
+   * No response is sent before the batch is applied, even if the command has thrown or changed
+   * nothing. This prevents a deposed leader from responding from stale state, for example with
+   * "seat taken" after the seat was released. A batch with requests is therefore proposed even if
+   * it has no effects.
    */
   async #runBatch(): Promise<void> {
     const { machine, host, slow, replica } = this.#context
@@ -216,14 +239,16 @@ export class Executor {
     this.#endTurnOf(pending.keys().next().value?.user)
     if (outcome === true) reportOutcomes(this.#context, batch.outcomes)
     else if (outcome !== false) throw outcome
-    // A follower gets the result from the leader before it has applied the entry itself. Without
-    // this wait, its next batch would read the old revision and be ignored.
+    // If this host is a follower, it gets the outcome from the leader before it has applied the
+    // entry itself. Wait for the entry, or else the next batch would read the old revision and be
+    // ignored.
     if (!isEmpty && machine.ledger?.revision === base) await catchUp(this.#context, { timeoutMs })
   }
 
   /**
-   * Proposes with retries, because a slow function has probably cost this host its leadership. Any
-   * leader can log the batch, and the revision check applies at most one copy.
+   * Proposes a slow batch with retries, because this host has probably lost its leadership while it
+   * was blocked. Retrying is safe: any leader can log the batch, and the revision check ensures
+   * that at most one copy is applied.
    */
   async #proposeSlow({ batch, base }: Round): Promise<boolean> {
     const { host, slow } = this.#context
@@ -236,7 +261,8 @@ export class Executor {
     const isApplied = await (slow.committing = proposing)
     if (slow.committing === proposing) slow.committing = undefined
     if (isApplied || cause === undefined) return isApplied
-    // A failed attempt may have been applied. Only a retry in the same session can find out.
+    // An attempt that failed with an error may still have been applied. The client can find out
+    // only by retrying in the same session.
     throw new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
   }
 
@@ -246,7 +272,8 @@ export class Executor {
    */
   async #execute(): Promise<Round | undefined> {
     const { machine, host, name, slow, timeMs } = this.#context
-    // While this host was blocked, another may have run these requests and timers.
+    // If a slow function has blocked this host, another host may have run these requests and timers
+    // in the meantime. Catch up with the log before running them.
     const wasBlocked = this.#caughtUpAfterMs < slow.blockedAtMs
     if (wasBlocked) {
       if (slow.committing) await within(host.clock, slow.committing, PROPOSAL_MS_MIN, {})
@@ -269,19 +296,25 @@ export class Executor {
     await slow.run(machine.program.limits.functionTimeoutMs, fill, (hasFinished) => {
       round?.batch.undo()
       if (hasFinished || round === undefined) return
-      // The effects may be incomplete, so only the failure is logged. All requests stay queued.
+      // The batch was stopped or has to be repeated, so its effects may be incomplete. Replace it
+      // with a batch that only records the failure of the stopped function, if any. All requests
+      // stay queued.
       round.pending.clear()
       round.batch = new Batch(this.#context, round.nowMs)
       if (round.running !== undefined && slow.wasStopped(round.running[1]))
         this.#perform(round, round.running[0])
       round.batch.undo()
     })
-    // A failed disk read shows up as the error of a function. Throw here, so that this error never enters the log.
+    // A failed disk read looks like an error thrown by the function that caused the read. Throw
+    // here, so that this error is never logged as the function's response.
     machine.records.checkSound()
     return round
   }
 
-  /** Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve. */
+  /**
+   * Runs due timers, and then queued requests until the batch is full. Timers stop once they have
+   * used half of the batch's time or size, so that requests do not starve.
+   */
   #fill(round: Round): void {
     const { host, machine } = this.#context
     const { batch, pending, beganMs, nowMs } = round
@@ -292,7 +325,8 @@ export class Executor {
     const skipsTimers = nowMs === undefined || (this.#isTurnOfRequests && this.#requests > 0)
     for (const timer of skipsTimers ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
       if (this.#perform(round, { type: 'timer', ...timer }) === undefined || isFull(0.5)) break
-    // Some clocks limit only a whole batch, so no function may start after a slow one.
+    // If the timers were slow, start no requests in this batch. Some `Clock` implementations apply
+    // the time limit to the whole batch, so a later function would get too little time.
     this.#isTurnOfRequests = !!round.running && host.clock.now() - beganMs > BATCH_MS_MAX
     if (this.#isTurnOfRequests) return
     for (const job of this.#jobs) {
@@ -301,7 +335,8 @@ export class Executor {
       for (let at = job.results.length; at < job.requests.length; at++) {
         results.push(this.#resultOf(round, job, at))
         if (round.running?.[0].type === 'migrate' && isFull(0.5)) {
-          // Commands must not queue behind background work. The sweep submits the rest again.
+          // Commands must not wait behind background migrations, so skip the rest of this job.
+          // `RecordSweep` submits the skipped records again.
           while (job.results.length + results.length < job.requests.length)
             results.push(NOT_MIGRATED)
           if (!isFull(1)) break
@@ -328,7 +363,11 @@ export class Executor {
     }
   }
 
-  /** Runs a function, or fails it if an earlier run has not finished. Returns `undefined` if it must wait. */
+  /**
+   * Runs a call, timer or migration in the batch, and returns its response. The work fails without
+   * running if it was recently stopped at its time limit, or if its host has failed twice while
+   * running it. Returns `undefined` if it must wait for a slow function on another host.
+   */
   #perform(round: Round, work: Work): string | undefined {
     const { machine, slow } = this.#context
     const isMigration =
@@ -339,7 +378,8 @@ export class Executor {
     const option = isMigration ? recordLimitOf(limits) : 'functionTimeoutMs'
     let failure: Error | undefined
     if (slow.wasStopped(run)) failure = stoppedError(what, limits, option)
-    // An interrupted migration always runs again, because its record cannot be used without it.
+    // A migration runs again however often its host has failed, because the record is unusable
+    // until it is migrated.
     else if (!isMigration && wasInterruptedTwice(machine.timersOf(), run.id))
       failure = interruptedError(what)
     else if (slow.mustWait(run)) return undefined
@@ -351,8 +391,9 @@ export class Executor {
   }
 
   /**
-   * Describes a run of a call or timer. Each run of a repeating timer has its own id, which matches the id that release 0.4.0
-   * stores for an interruption.
+   * Describes a call or timer for the tracking of slow functions. A timer's id includes its due
+   * time, so each firing of a repeating timer has its own id. The id must have the format that
+   * release 0.4.0 stores when a host fails during a timer.
    */
   #runOf(work: Exclude<Work, MigrateRequest>): Run {
     const { machine, runOf } = this.#context
@@ -363,7 +404,10 @@ export class Executor {
     return runOf('command', name, keyOf(JSON.stringify({ type, name, at, idHash: keyOf(id), key })))
   }
 
-  /** Moves a user's jobs to the end of the queue, so that one user's slow commands do not make those of other users time out. */
+  /**
+   * Moves a user's jobs to the end of the queue, so that one user's slow commands do not make those
+   * of other users time out.
+   */
   #endTurnOf(user: string | undefined): void {
     if (this.#jobs.length > 1)
       this.#jobs.sort((a, b) => Number(a.user === user) - Number(b.user === user))
@@ -373,7 +417,12 @@ export class Executor {
     this.#jobs = this.#jobs.filter((job) => !isOver(job) || this.#finish(job))
   }
 
-  /** @param reason - why the remaining requests have not run. Default: the job's deadline. */
+  /**
+   * Resolves a job. Requests that have no result yet get an error.
+   *
+   * @param reason - why those requests have not run. By default, the error says that they waited
+   * too long.
+   */
   #finish({ requests, results, bytes, resolve }: Job, reason?: Error): false {
     this.#requests -= requests.length
     this.#bytes -= bytes
@@ -386,9 +435,9 @@ export class Executor {
 }
 
 /**
- * Adds a final result, but drops a response that will not fit the job's message. Otherwise one job
- * could hold hundreds of megabytes until it ends. The session has stored the response, so the
- * client gets it by a retry.
+ * Adds a final result to a job. If the job's responses exceed the size of one response message, the
+ * response is replaced with `OUTCOME_UNKNOWN`. This keeps one job from holding hundreds of
+ * megabytes. The session has stored the response, so the client gets it by retrying.
  */
 function addResult(job: Job, result: Result): void {
   const isResponse = typeof result === 'string'
@@ -400,8 +449,8 @@ function addResult(job: Job, result: Result): void {
 }
 
 /**
- * The error for requests that were waiting behind a failed proposal. They were not in its entry, so
- * they have certainly not run, even if the outcome of that entry is unknown.
+ * Returns the error for requests that were still queued when a proposal failed. They were not part
+ * of the proposed entry, so they have certainly not run, even if that entry's outcome is unknown.
  */
 export function notRun(cause: Error): Error {
   if ((cause as QuorateError).code !== 'OUTCOME_UNKNOWN') return cause

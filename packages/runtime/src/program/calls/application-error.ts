@@ -1,8 +1,9 @@
-// The error with which a command or query sends data to its caller. It is a class of its own because the errors of many
-// libraries have a property `details`, which may hold data that the caller must not see.
+// The error with which a command or query sends data to its caller. Only errors of this class have
+// their `details` sent, because the errors of many libraries also have a property `details`, which
+// may hold data that the caller must not see.
 import { copyOf } from '../../json/values.ts'
 
-/** The most characters of JSON in the `code` of an error, and in its `details`. */
+/** The maximum length of an error's `code`, and of its `details`, in characters of JSON. */
 const ERROR_DATA_LENGTH_MAX = 4_096
 const BRAND = Symbol.for('@quorate/application-error')
 
@@ -55,9 +56,11 @@ export class ApplicationError extends Error {
   }
 
   static {
-    // Bundlers rename the class, and Node prints an error with the name of its class.
+    // Set the class name explicitly, because bundlers rename classes, and Node prints an error with
+    // the name of its class.
     Object.defineProperty(this, 'name', { value: 'ApplicationError' })
-    // A store's module may import another copy of this package than its host does.
+    // Make `instanceof` test for `BRAND` instead of the prototype, because a store's module may
+    // import another copy of this package than its host does.
     Object.defineProperty(this, Symbol.hasInstance, {
       value(this: unknown, value: unknown): boolean {
         return this === ApplicationError

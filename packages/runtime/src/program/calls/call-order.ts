@@ -1,28 +1,42 @@
-// Sends a client's commands to each key in call order, without waiting for responses (ADR 105).
+// Keeps a client's commands to each key in call order, without waiting for responses (ADR 105).
 //
-// The executor enforces the order: a command names its predecessor, and does not run before it. This file keeps such
-// refusals rare. As in a go-back-N protocol, a failed attempt holds back the later commands of its key, and they follow
-// as soon as it is sent again.
+// The host enforces the order: each command names its predecessor, and the host refuses a command
+// that arrives too early. This file keeps such refusals rare. As in a go-back-N protocol, when an
+// attempt to send a command fails, the later commands of the same key are held back until the
+// failed command has been sent again.
 //
-// A command that ends without a response leaves a gap, because it may still be on its way. The next command of its key
-// names the gap, and the executor closes it. Waiting for the floor instead would close one gap per round trip.
+// A command that the client abandons without a response is called a gap. It may still be in flight,
+// and must not run after its successor. The next command of the key therefore lists the gaps. The
+// host then closes each gap: it ensures that the abandoned command never runs.
+//
+// A gap is also closed once it is below the session's floor, the lowest sequence number that the
+// client still waits for. Relying on the floor alone would close only one gap per round trip.
 
-/** The most gaps that one command closes. With more gaps, the command waits until the session's floor has passed them. */
+/**
+ * The maximum number of gaps that one command can list. A command with more gaps waits until the
+ * session's floor has passed them.
+ */
 export const SKIPS_MAX = 64
 
 /** A pending command, in a linked list with the other pending commands of its key. */
 export interface OrderedCall {
   readonly key: string | undefined
   readonly seq: number
-  /** The sequence number of the key's previous command, unless that command is known to have finished. */
+  /**
+   * The sequence number of the key's previous command, unless that command is known to have
+   * finished.
+   */
   readonly after: number | undefined
-  /** The abandoned commands between `previous` and this one, ascending. Only the last `SKIPS_MAX + 1` are kept. */
+  /**
+   * The sequence numbers of the abandoned commands between `previous` and this command, in
+   * ascending order. Only the last `SKIPS_MAX + 1` are kept.
+   */
   gaps: readonly number[]
   previous: OrderedCall | undefined
   next: OrderedCall | undefined
-  /** Whether an attempt is in flight that was sent after the attempts of all earlier commands. */
+  /** Whether this command is in flight, and was sent after all earlier commands of its key. */
   isSent: boolean
-  /** Starts an attempt that is held back. It must not throw. */
+  /** Sends the command. It is set while the command is held back, and must not throw. */
   resume: (() => void) | undefined
 }
 
@@ -54,19 +68,22 @@ export class CallOrder {
     return call
   }
 
-  /** Notes that an attempt has started, and starts those that were waiting for it. */
+  /** Records that a command was sent, and sends the later commands that were waiting for it. */
   sent(call: OrderedCall): void {
     call.isSent = true
     resumeFrom(call.next)
   }
 
-  /** Notes that an attempt has failed. The attempts behind it will probably be refused. */
+  /**
+   * Records that an attempt has failed. The later commands of the key are marked as unsent too,
+   * because the host will probably refuse them.
+   */
   failed(call: OrderedCall): void {
     for (let later: OrderedCall | undefined = call; later?.isSent; later = later.next)
       later.isSent = false
   }
 
-  /** Removes a command that has ended. */
+  /** Removes a command that has ended. If the command has no response, it becomes a gap. */
   remove({ key, seq, gaps, previous, next }: OrderedCall, hasResponse: boolean): void {
     if (previous !== undefined) previous.next = next
     if (next !== undefined) next.previous = previous
@@ -84,7 +101,10 @@ export class CallOrder {
     if (previous?.isSent !== false) resumeFrom(next)
   }
 
-  /** Forgets the abandoned commands below `floor`. A request with this floor already prevents them from running. */
+  /**
+   * Forgets the gaps below `floor`. They need not be listed, because a request that carries this
+   * floor already prevents them from running.
+   */
   forgetBelow(floor: number): void {
     for (const [key, gaps] of this.#abandoned) {
       if ((gaps.at(-1) as number) >= floor) return
@@ -93,7 +113,10 @@ export class CallOrder {
   }
 }
 
-/** The JSON members of a request that place its command in the order of its key. */
+/**
+ * Returns the JSON properties `after`, `skips` and `follows` of a command's request, as far as they
+ * are needed. They tell the host which commands precede this command.
+ */
 export function orderOf({ after = 0, gaps, previous }: OrderedCall, floor: number): string {
   if (after < floor) return ''
   const skips = gaps.length === 0 ? gaps : gaps.filter((seq) => seq >= floor)
@@ -102,7 +125,10 @@ export function orderOf({ after = 0, gaps, previous }: OrderedCall, floor: numbe
   return `,"after":${after},"skips":[${skips.join()}]${follows}`
 }
 
-/** Starts the held-back attempts from `first` on. They start synchronously, so that they share a message. */
+/**
+ * Sends `first` and the commands after it, as long as they are held back. They are sent
+ * synchronously, so that they share one message.
+ */
 function resumeFrom(first: OrderedCall | undefined): void {
   for (let call = first; call?.resume !== undefined; call = call.next) {
     call.isSent = true

@@ -1,4 +1,5 @@
-// The JSON requests and responses between a command client and a group. Release 0.2.0 stored the requests in the log.
+// The JSON requests and responses between a client and the group that runs its commands and
+// queries. Release 0.2.0 wrote the requests themselves to the log.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import { BytePool } from '@quorate/core/internal'
 import { checkedJson, isContainer } from '../../json/values.ts'
@@ -8,31 +9,42 @@ import { ApplicationError, errorData } from './application-error.ts'
 
 const RESPONSE_LENGTH_MAX = 1_048_576
 /**
- * The most characters of responses in one message. Only the first response may exceed this limit. The client requests the
- * omitted responses again.
+ * The maximum total length of the responses in one message, in characters. Only the first response
+ * may exceed this limit. The client retries the requests whose responses were omitted.
  */
 export const RESPONSES_LENGTH_MAX = 262_144
-/** The errors that JavaScript itself and assertions throw. */
+/** Matches a response whose error has a type that JavaScript itself or an assertion throws. */
 const BUG_NAMES = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
 const [pool, encoder] = [new BytePool(), new TextEncoder()]
 
-/** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */
+/**
+ * A call of a command or query. The arguments are sent as an array-like object, because a JSON
+ * array cannot represent `undefined`.
+ */
 export interface Invocation {
-  /** Identifies one call of a query across its retries. Release 0.4.0 sends none. */
+  /** Identifies one call of a query across its retries. Release 0.4.0 does not send this field. */
   readonly call?: string | undefined
   readonly name: string
   readonly args: ArrayLike<unknown>
   /** The key that the call is for. The executing host checks that it belongs to the shard. */
   readonly key?: string | undefined
-  /** The caller. A server of remote clients must set it, whatever the client has sent. */
+  /**
+   * The caller's user name. A gateway, which is a host that accepts the calls of remote clients,
+   * must overwrite whatever the client has sent in this field.
+   */
   readonly user?: string | undefined
   /**
-   * Marks a host's own call, which gets stacks and may be an internal command. A server of remote clients must drop it.
+   * Marks a call from a host's own process. Such a call may run internal functions, and receives
+   * the stacks of errors. A gateway must remove this field from remote calls.
    *
-   * Marking the remote calls instead would fail open, because a gateway of release 0.3.0 would not set the mark.
+   * Marking the remote calls instead would be unsafe: a gateway of release 0.3.0 would not set the
+   * mark, so its remote clients would be trusted.
    */
   readonly isFromHost?: true
-  /** The key prefix of a query that runs on many records. Such a query has no result for a key that does not exist. */
+  /**
+   * Set for a query that runs on all records with this key prefix. Such a query has no result for a
+   * key that does not exist.
+   */
   readonly each?: string | undefined
 }
 
@@ -41,36 +53,51 @@ export interface CallRequest extends Invocation {
   readonly type: 'call'
   readonly session: string
   readonly seq: number
-  /** The client no longer waits for calls with a lower number. */
+  /** The lowest sequence number that the client still waits for. */
   readonly floor: number
-  /** The call must not run while the call with this number can still run. Release 0.4.0 ignores it. */
+  /**
+   * The sequence number of the client's previous command to the same key. This call must wait until
+   * that command has run or can never run. Release 0.4.0 ignores this field.
+   */
   readonly after?: number | undefined
   /**
-   * Calls up to `after` that the client has given up. The executor prevents them from running. Release 0.5.0 ignores this
-   * field and waits for `after` instead.
+   * The sequence numbers of calls that the client has abandoned, up to and including `after`. The
+   * host ensures that they never run. Release 0.5.0 ignores this field and waits for `after`.
    */
   readonly skips?: readonly number[] | undefined
-  /** With `skips`, the call to wait for instead of `after`. */
+  /** If `skips` is set, the sequence number of the call to wait for instead of `after`. */
   readonly follows?: number | undefined
-  /** Runs the call again if the response to its idempotency key is a refusal. Only tasks set it, and gateways drop it. */
+  /**
+   * Makes the command run again if the stored response to its idempotency key is an error. Only
+   * tasks set this field, and gateways remove it; see `retried-refusals.ts`.
+   */
   readonly repeatsRefusal?: true | undefined
-  /** Marks the call of an end user, whose stored responses are limited. */
+  /** Marks a call from an end user. Sessions store only a limited amount for each such user. */
   readonly isEndUser?: true | undefined
-  /** Identifies the call across sessions. Like `bytesMax`, it may be sent only if all hosts support the caller tables. */
+  /**
+   * Identifies the call across sessions. This field and `bytesMax` may be sent only if all hosts
+   * support the tables in `caller-tables.ts`.
+   */
   readonly idempotencyKey?: string | undefined
-  /** The most bytes that the user may store in the shard. A user with this limit also cannot use the last part of the quota. */
+  /**
+   * The maximum number of bytes that the user may store in the shard. A user with this limit also
+   * cannot use the last part of the host's quota, which is reserved for other callers.
+   */
   readonly bytesMax?: number | undefined
 }
 
-/** Opens a session, which only the same user can use. */
+/** Opens a session. Only the user who opened a session can make calls in it. */
 export interface OpenRequest extends Pick<Invocation, 'user'> {
   readonly type: 'open'
   readonly nonce: number
-  /** The initial state of a group that replays commands. */
+  /** The initial state. It is used only by a group that logs its requests, as release 0.2.0 did. */
   readonly initial: object
 }
 
-/** An operator's request to delete a timer or its failure. It is never logged. Release 0.3.0 responds with {@link EXPIRED}. */
+/**
+ * An operator's request to delete a timer or its stored failure. The request itself is never
+ * written to the log. A host of release 0.3.0 does not know it, and responds with {@link EXPIRED}.
+ */
 export interface CancelRequest {
   readonly type: 'cancel'
   readonly id: string
@@ -78,18 +105,27 @@ export interface CancelRequest {
   readonly key?: string | undefined
 }
 
-/** Retries or dismisses a failure. It is never logged. Release 0.4.0 responds with {@link EXPIRED}. */
+/**
+ * A request to retry or dismiss a failed timer or task. The request itself is never written to the
+ * log. A host of release 0.4.0 does not know it, and responds with {@link EXPIRED}.
+ */
 export interface ResolveRequest extends Omit<CancelRequest, 'type'> {
   readonly type: 'resolve'
   readonly action: 'retry' | 'dismiss'
-  /** The time of the failure, so that a retried request does not affect a later failure with the same id. */
+  /**
+   * The time at which the failure occurred. It keeps a retry of this request from affecting a later
+   * failure with the same id.
+   */
   readonly at: number
 }
 
 /** The response to a {@link ResolveRequest} that has taken effect. */
 export const RESOLVED = '{"value":true}'
 
-/** A leader's request to bring a record up to date. It is never logged. */
+/**
+ * The leader's request to migrate a record or add its missing default fields. The request itself is
+ * never written to the log.
+ */
 export interface MigrateRequest {
   readonly type: 'migrate'
   readonly key: string
@@ -97,12 +133,15 @@ export interface MigrateRequest {
 
 export type Request = OpenRequest | CallRequest
 
-/** What a batch can run. */
+/** The requests that a host can run as part of a batch of commands. */
 export type BatchRequest = Request | CancelRequest | ResolveRequest | MigrateRequest
 
-/** The response to a {@link MigrateRequest} if the record is up to date, or has its failure stored. */
+/**
+ * The response to a {@link MigrateRequest} if the record is up to date, or if the migration has
+ * failed and its error is stored in the record.
+ */
 export const MIGRATED = '{"value":true}'
-/** The response to a {@link MigrateRequest} for which there was no time or space. */
+/** The response to a {@link MigrateRequest} that was skipped for lack of time or space. */
 export const NOT_MIGRATED = '{"value":false}'
 
 /** The result of a function, or what it threw. */
@@ -116,21 +155,27 @@ export interface Response {
     readonly details?: object | undefined
   }
   readonly stack?: string
-  /** Marks a bug that the name of its error does not reveal. */
+  /** Marks an error that counts as a bug although its name does not match `BUG_NAMES`. */
   readonly isBug?: true
 }
 
 /** The response to a call whose session has ended. */
 export const EXPIRED = '{"expired":true}'
 
-/** The response to a call that has overtaken its predecessor, and has not run. */
+/** The response to a call that has not run, because it arrived before its predecessor. */
 export const EARLY = '{"early":true}'
 
-/** The response to a slow query that has not run, and must be retried. A host of release 0.3.0 passes the error to its caller. */
+/**
+ * The response to a slow query that has not run, and must be retried. A host of release 0.3.0 does
+ * not retry the query, and passes this error to its caller.
+ */
 export const POSTPONED =
   '{"error":{"name":"QuorateError","message":"the query is slow, and waits while a slow function blocks a host","code":"UNAVAILABLE"}}'
 
-/** The response of a shard that a reshard has sealed, to a request that has not run. No function can produce it. */
+/**
+ * The response to a request that has not run, because a reshard has permanently stopped its shard.
+ * The field `isMoved` distinguishes it from any error that an application's function can throw.
+ */
 export const MOVED =
   '{"error":{"name":"QuorateError","message":"the store was resharded: retry, with a client of the same release as the hosts","code":"CROSS_SHARD"},"isMoved":true}'
 
@@ -144,7 +189,10 @@ export function isMovedError(error: unknown): boolean {
   return isQuorateError(error) && error.details['reason'] === 'resharded'
 }
 
-/** Encodes a message as UTF-8. Short messages share buffers, because allocating a buffer costs more than encoding. */
+/**
+ * Encodes a message as UTF-8. Short messages share buffers, because allocating a buffer costs more
+ * than encoding.
+ */
 export function bytesOf(text: string): Uint8Array {
   const bytes = pool.allocate(text.length)
   return encoder.encodeInto(text, bytes).read === text.length ? bytes : encoder.encode(text)
@@ -154,7 +202,7 @@ export function parse<T>(bytes: Uint8Array): T {
   return JSON.parse(decodeUtf8(bytes)) as T
 }
 
-/** The response for a value of any size. */
+/** Encodes a value as a response, without a size limit. */
 export function valueResponse(value: unknown): string {
   if (isPromise(value)) {
     value.then(ignore, ignore)
@@ -163,7 +211,7 @@ export function valueResponse(value: unknown): string {
   return value === undefined ? '{}' : `{"value":${checkedJson(value, 'the result')}}`
 }
 
-/** The response for what the function `name` has returned. */
+/** Encodes the result of the function `name` as a response. Throws if it is too long. */
 export function resultResponse(name: string, value: unknown): string {
   const response = valueResponse(value)
   if (response.length <= RESPONSE_LENGTH_MAX) return response
@@ -171,14 +219,14 @@ export function resultResponse(name: string, value: unknown): string {
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** The response for what a function has thrown. */
+/** Encodes a value that a function has thrown as a response. */
 export function errorResponse(thrown: unknown): string {
   return JSON.stringify({ error: errorOf(thrown), isBug: isFromPlatform(thrown) || undefined })
 }
 
 /**
- * Whether an error comes from Node or from a time limit. Its `code` alone does not tell, since applications use similar
- * codes.
+ * Whether an error comes from Node or from a time limit. The error's `code` alone cannot show this,
+ * because applications use similar codes.
  */
 function isFromPlatform(thrown: unknown): boolean {
   try {
@@ -196,18 +244,27 @@ function isFromPlatform(thrown: unknown): boolean {
   }
 }
 
-/** Whether the error in a response indicates a bug. Any other error counts as a deliberate refusal by the application. */
+/**
+ * Whether the error in a response indicates a bug. Any other error counts as a deliberate refusal
+ * by the application.
+ */
 export function isBugResponse(response: string): boolean {
   return BUG_NAMES.test(response) || response.endsWith('},"isBug":true}')
 }
 
-/** Like {@link errorResponse}, for a command that every replica runs. All releases must record the same response. */
+/**
+ * Like {@link errorResponse}, for a command that every replica runs from the log. The replicas may
+ * run different releases and must store the same response, so this format must not change.
+ */
 export function replayedErrorResponse(thrown: unknown): string {
   const { name, message, code } = errorOf(thrown)
   return JSON.stringify({ error: { name, message, code: textOf(code) } })
 }
 
-/** The parts of a thrown value that callers receive. Never throws, because that would fail the other calls of the batch. */
+/**
+ * Returns the parts of a thrown value that callers receive. This never throws, because an exception
+ * here would fail the other calls of the batch.
+ */
 export function errorOf(thrown: unknown): Required<Response>['error'] {
   try {
     const { name, message, code } = isContainer(thrown)
@@ -228,7 +285,10 @@ function textOf(value: unknown): string | undefined {
   return typeof value === 'string' ? value.slice(0, 4_096) : undefined
 }
 
-/** A value that cannot be sent is left out, so that the caller still gets the rest of the error. */
+/**
+ * Returns a JSON copy of an error's `code` or `details`. Returns `undefined` if the value is not
+ * JSON or is too large, so that the caller still gets the rest of the error.
+ */
 function dataOf(value: unknown): unknown {
   try {
     return errorData(value, 'data')

@@ -1,4 +1,5 @@
-// Sends the requests that a client makes at one moment as one message: a line of JSON for each, and a line for each response.
+// Combines the requests that a client makes at the same time into one message. The message has one
+// line of JSON for each request, and the reply has one line for each response.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { Result } from '../batches/executor.ts'
@@ -6,12 +7,15 @@ import { EARLY, EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
 /**
- * The placeholder lines for a request without a response: either it has not run, or its outcome is unknown. The client
- * resends such a request in a message of its own.
+ * The placeholder lines for a request without a response: either the request has not run, or its
+ * outcome is unknown. The client resends such a request in a separate message.
  */
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 
-/** Sends requests once, and resolves with a line for each. If one may have run, it must fail with `OUTCOME_UNKNOWN`. */
+/**
+ * Sends requests without retrying, and resolves with a response line for each. If it fails although
+ * a request may have run, the error must have the code `OUTCOME_UNKNOWN`.
+ */
 export type SendRequests = (
   requests: readonly string[],
   options: CallOptions,
@@ -25,9 +29,10 @@ interface Message {
 }
 
 /**
- * Returns a function that sends one request. Requests with the same timeout and signal share a message.
+ * Returns a function that sends one request. Requests with the same timeout and signal share a
+ * message.
  *
- * @param bytesMax - the most bytes of a message with several requests
+ * @param bytesMax - the maximum size of a message that holds several requests
  */
 export function requestBatcher(
   send: SendRequests,
@@ -39,7 +44,7 @@ export function requestBatcher(
     try {
       return await send(requests, options)
     } catch (error) {
-      // Release 0.2.0 takes only single requests.
+      // A host of release 0.2.0 refuses a message with several requests, so resend each separately.
       if (requests.length === 1 || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
       return requests.map(() => AGAIN.notRun)
     }
@@ -65,15 +70,16 @@ export function requestBatcher(
     if (response.length > 1) return response
     const again = send([request], options).then(([line = '']) => line)
     if (response === AGAIN.notRun) return again
-    // The first attempt may have run. Passing on an error or a refusal would tell the client that the call has not run,
-    // and the client could then repeat it in a new session.
+    // The first attempt may have run. If the second attempt fails or is refused, report an unknown
+    // outcome. Any other error would tell the client that the call has not run, and the client
+    // could then run it a second time in a new session.
     const result = await again.catch((error: Error) => error)
     if (typeof result === 'string' && result !== EXPIRED && result !== EARLY) return result
     throw new QuorateError('OUTCOME_UNKNOWN', 'the response was lost', { cause: result })
   }
 }
 
-/** The requests or responses of a message. */
+/** Splits a message into its lines, which are requests or responses. */
 export function linesOf(message: Uint8Array): readonly string[] {
   return message.length === 0 ? [] : decodeUtf8(message).split('\n')
 }
@@ -88,15 +94,18 @@ export function lengthOf(lines: readonly string[]): number {
 }
 
 /**
- * The size of a message in bytes if it exceeds `limit`, or else `undefined`. Encodes the message only if it might exceed the
- * limit.
+ * The size of a message in bytes if it exceeds `limit`, or else `undefined`. Encodes the message
+ * only if it might exceed the limit.
  */
 export function sizeOver(lines: readonly string[], limit: number): number | undefined {
   const size = 3 * lengthOf(lines) > limit ? messageOf(lines).length : 0
   return size > limit ? size : undefined
 }
 
-/** Converts the results of requests to response lines. If all results are the same error, throws that error. */
+/**
+ * Converts the results of requests to response lines. If all results are the same error, throws
+ * that error.
+ */
 export function responsesOf(results: readonly Result[]): readonly string[] {
   const [first] = results
   if (typeof first === 'object' && results.every((result) => result === first)) throw first

@@ -1,30 +1,42 @@
-// Lets the next attempt of a task repeat the one command whose refusal has ended this attempt.
+// Decides which refused command a task may run again in its next attempt.
 //
-// A refusal has changed nothing, so running the command again repeats no effect. But a task that has handled a refusal
-// may have acted on it, for example with a refund, and must get the same response at every attempt. A refusal therefore
-// counts only if the task fails at once: before it calls a store again, and before it could have awaited any I/O.
+// A task can call a store's command with an idempotency key. If the command refuses the call by
+// throwing, the store keeps that error and returns it to every retry. Running the command again
+// would be safe for the store, because a refused command has changed nothing. However, a task that
+// has caught the error may have acted on it, for example with a refund. Such a task must get the
+// same error in every attempt.
+//
+// The command therefore runs again only if its refusal made the task fail immediately: before the
+// task called a store again, and before it could have awaited any I/O.
 import { isQuorateError } from '@quorate/core'
 import { keyOf } from '../limits/time-limits.ts'
 
 const REPEATS_REFUSAL = Symbol.for('@quorate/repeats-refusal')
-/** Enough for a rejection to pass through any ordinary depth of async functions. No I/O completes between microtasks. */
+/**
+ * A task fails "immediately" if it fails within this many microtasks of the refusal. That is enough
+ * for a rejection to pass through any ordinary depth of async functions, and no I/O completes
+ * between microtasks.
+ */
 const PROPAGATION_MICROTASKS = 256
 
 type Calls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
 type Select = (where: unknown, options?: { readonly idempotencyKey?: unknown }) => Calls
 
-/** Follows the calls that one attempt makes through `this.use`. */
+/** Tracks the refusals of the calls that one attempt of a task makes through `this.use`. */
 export class AttemptRefusals {
-  /** Identifies the call that has just been refused. */
+  /**
+   * Identifies the call that was just refused. It is cleared at the task's next call, or after
+   * `PROPAGATION_MICROTASKS`.
+   */
   latest: string | undefined
   readonly #repeated: string | undefined
 
-  /** @param repeated - the call whose refusal has ended the previous attempt */
+  /** @param repeated - identifies the call whose refusal made the previous attempt fail */
   constructor(repeated: string | undefined) {
     this.#repeated = repeated
   }
 
-  /** Returns a client of the store `name` that reports to this attempt. */
+  /** Wraps a client of the store `name`, so that this object sees its calls and their refusals. */
   wrap(client: unknown, name: unknown): unknown {
     if (typeof client !== 'object' || client === null) return client
     return new Proxy(client, {
@@ -57,7 +69,8 @@ export class AttemptRefusals {
       try {
         return await call(...args)
       } catch (error) {
-        // A timeout or limit error is never stored as a response, so it does not count as a refusal.
+        // Quorate's own errors, such as timeouts, are never stored under an idempotency key, so
+        // they do not count as refusals.
         if (!isQuorateError(error)) this.latest = id
         this.#expire(id, PROPAGATION_MICROTASKS)
         throw error

@@ -1,5 +1,6 @@
-// The caller's side of a program: numbers the calls of a session and retries them, so that each
-// takes effect only once, and in call order. `machine.ts` describes the whole path of a command.
+// The client side of a program's commands and queries. It numbers the commands within a session and
+// retries them, so that each command takes effect only once. Commands to the same key take effect
+// in call order. `machine.ts` describes the whole path of a command.
 import { QuorateError, abortError, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { answered, timeoutOf, within } from '../../time/waiting.ts'
@@ -12,55 +13,69 @@ import type { Request, Response } from './messages.ts'
 import { retry, sharedPauses } from '../../time/retry.ts'
 import type { Obstructed, Pause } from '../../time/retry.ts'
 
-/** Most concurrent calls of one client. */
+/** The maximum number of commands that one client can have in flight. */
 const CALLS_MAX = 65_536
-/** The longest time that an attempt waits for an earlier command. */
+/** The longest time that a command waits for an earlier command of its key to be sent. */
 const TURN_MS_MAX = 60_000
 
 /** How a {@link SessionClient} reaches its group. */
 export interface SessionChannel {
   readonly clock: Clock
   readonly random: Random
-  /** The initial state, for a group that replays commands as release 0.2.0 did. */
+  /** The initial state. It is used only by a group that logs its requests, as release 0.2.0 did. */
   readonly initial: object
-  /** Whether the caller is in a host's process. It then gets stacks, and may call internal commands. */
+  /**
+   * Whether the client runs in a host's process. Such a client receives the stacks of errors, and
+   * may call internal commands.
+   */
   readonly isFromHost?: boolean | undefined
   readonly replica?: Obstructed | undefined
-  /** The user as whom a remote client is signed in. */
+  /** Returns the name of the signed-in user of a remote client. */
   readonly user?: (() => string | undefined) | undefined
   /** Throws unless a command with an idempotency key may be sent now. */
   readonly checkIdempotency?: (() => void) | undefined
-  /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
+  /**
+   * Sends a request without retrying. If it fails although the request may have run, the error must
+   * have the code `OUTCOME_UNKNOWN`.
+   */
   send(request: string, options: CallOptions): Promise<string>
   query?: ((query: string, options: CallOptions) => Promise<string>) | undefined
 }
 
-/** A call whose arguments and user are fixed. It can be sent in any session of the client that has prepared it. */
+/**
+ * A call whose arguments and user are already serialized. The client that prepared the call can
+ * send it in any of its sessions.
+ */
 export interface PreparedCall {
   readonly name: string
   readonly key: string | undefined
   readonly hasIdempotencyKey: boolean
-  /** The JSON members that all attempts share. */
+  /**
+   * The part of the request that is the same in all attempts, as JSON properties without braces.
+   */
   readonly members: string
 }
 
-/** A command across its attempts. */
+/** What the client remembers about a command between its attempts. */
 interface Command {
   readonly place: OrderedCall
   readonly members: string
   readonly deadline: number
-  /** Set by the first attempt with an unknown outcome. */
+  /** The session in which an attempt has had an unknown outcome. All retries must use it. */
   pinnedSession: string | undefined
 }
 
-/** Calls the functions of one group. Its session opens with the first command. */
+/** Calls the functions of one group. The client opens its session at the first command. */
 export class SessionClient {
   readonly #channel: SessionChannel
   /** The sequence numbers of the calls in flight, ascending. */
   readonly #pending = new Set<number>()
   readonly #order = new CallOrder()
   readonly #newCall: (query: string) => string
-  /** Calls that have failed together share their retry pause, so that their retries share a message again. */
+  /**
+   * Calls that fail together wait for the same backoff delay, so that their retries are sent in one
+   * message.
+   */
   readonly #pause: Pause = sharedPauses()
   #seq = 0
   #session: string | undefined
@@ -101,14 +116,15 @@ export class SessionClient {
   }
 
   /**
-   * Calls a command, and retries until the deadline. If it resolves, the command's effects were
-   * applied exactly once. After `OUTCOME_UNKNOWN` they are applied once or not at all. If the
-   * application then calls again, that call has a new number, and both may take effect.
+   * Calls a command, and retries until the deadline. If the promise resolves, the command's effects
+   * were applied exactly once. After `OUTCOME_UNKNOWN`, they are applied once or not at all. If the
+   * application then calls again, the new call has a new sequence number, and both calls may take
+   * effect.
    *
-   * An attempt that may have run pins the call to its session, because only that session can
-   * recognize the retry. Example: call 7 is applied, its response is lost, and the session is
-   * evicted. In a new session, call 7 would be applied again, so it fails with `OUTCOME_UNKNOWN`
-   * instead. If no attempt can have run, the call moves to a new session unnoticed.
+   * Once an attempt may have run, the call is pinned to its session, because only that session can
+   * recognize the retry. For example, call 7 is applied, its response is lost, and the session is
+   * evicted. A new session would apply call 7 again, so the call fails with `OUTCOME_UNKNOWN`
+   * instead. If no attempt can have run, the call is retried in a new session without an error.
    */
   async sendCommand(
     { name, key, hasIdempotencyKey, members }: PreparedCall,
@@ -154,14 +170,20 @@ export class SessionClient {
   }
 
   /**
-   * The floor lets the group drop earlier responses. It is the oldest call in flight: call 8 must
-   * not release the response that a retry of call 7 still needs.
+   * The lowest sequence number in flight. Each request carries this floor, and the group drops the
+   * stored responses below it. While call 7 is in flight, for example, call 8 carries the floor 7,
+   * which keeps the response for a retry of call 7.
    */
   get #floor(): number {
     return this.#pending.values().next().value ?? this.#seq + 1
   }
 
-  /** @param wasEarly - whether the command has just overtaken its predecessor, and would do so again */
+  /**
+   * Makes one attempt to send a command.
+   *
+   * @param wasEarly - whether the host has just refused the command because it arrived before its
+   * predecessor. If so, the command waits until the predecessor has been sent again.
+   */
   async #attempt(command: Command, left: CallOptions, wasEarly = false): Promise<string> {
     const { place } = command
     const known = command.pinnedSession ?? this.#session
@@ -184,7 +206,10 @@ export class SessionClient {
     if (response !== EXPIRED && response !== EARLY) return response
     this.#order.failed(place)
     if (response === EARLY) {
-      // A host of release 0.5.0 closes no gaps, so the command waits for the floor, which other keys hold back.
+      // If the command is refused again although it has no pending predecessor, fail this attempt
+      // instead of resending in a tight loop. This happens with a host of release 0.5.0. Such a
+      // host ignores `skips`, and refuses the command until the floor has passed the abandoned
+      // commands before it. Pending commands of other keys can keep the floor from rising.
       if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
       return this.#attempt(command, left, true)
     }
@@ -216,15 +241,19 @@ export class SessionClient {
     return this.#channel.send(request, options)
   }
 
-  /** The options for an attempt that has had to wait, with the timeout reduced to the time left until the deadline. */
+  /**
+   * The options for an attempt that has had to wait, with the timeout reduced to the time left
+   * until the deadline.
+   */
   #rest({ deadline }: Command, left: CallOptions): CallOptions {
     const timeoutMs = Math.min(timeoutOf(left), deadline - this.#channel.clock.now())
     return { ...left, timeoutMs: Math.max(1, Math.ceil(timeoutMs)) }
   }
 
   /**
-   * The first JSON members of a command. A remote request with an idempotency key has its own type, so that a gateway of
-   * release 0.4.0 refuses it instead of dropping the key.
+   * Returns the first JSON properties of a command's request. A remote request with an idempotency
+   * key has the type `idempotent`. A gateway of release 0.4.0 refuses that unknown type, whereas it
+   * would silently drop an unknown property.
    */
   #headOf(idempotencyKey: string | undefined, isRepeat: boolean): string {
     const madeBy = this.#channel.user?.()
@@ -242,8 +271,9 @@ export class SessionClient {
   }
 
   /**
-   * Opens a session. Concurrent calls share one request, which none of their signals may abort. The
-   * request needs no deduplication: a retry at worst leaves an unused session for eviction.
+   * Opens a session. Concurrent calls share one open request, so that request gets no caller's
+   * abort signal. The request needs no deduplication: at worst, a retry leaves an unused session,
+   * which is evicted later.
    */
   async #open(options: CallOptions): Promise<string> {
     const { clock, random, initial } = this.#channel
@@ -265,7 +295,10 @@ function notInTurn(): QuorateError {
   return new QuorateError('UNAVAILABLE', 'an earlier command of this client has not finished')
 }
 
-/** The JSON members of an invocation. They are serialized only once, since the caller may change the arguments before a retry. */
+/**
+ * Serializes the name, key and arguments of a call as JSON properties without braces. Call this
+ * only once for each call, because the application may change the arguments before a retry.
+ */
 export function invocationOf(name: string, args: readonly unknown[], key?: string): string {
   let members = ''
   for (const [at, value] of args.entries())
@@ -274,7 +307,10 @@ export function invocationOf(name: string, args: readonly unknown[], key?: strin
   return `"name":${JSON.stringify(name)},${keyMember}"args":{${members}"length":${args.length}}`
 }
 
-/** Returns a function that adds a new call ID to a query. The time separates clients that have the same seed. */
+/**
+ * Returns a function that adds a new call id to a query. The id also depends on the time at which
+ * the client was created, so that clients with the same random seed get different ids.
+ */
 export function queryCalls(clock: Clock, random: Random): (query: string) => string {
   const client = random.fork(`${clock.wallNow()}/${clock.now()}`).uint32()
   let count = 0

@@ -1,8 +1,10 @@
-// Where the stack of a function's error goes: to the host's log, and to callers inside a host's process.
+// Reports the errors that the application's functions throw. An error's stack goes to the host's
+// log, and to callers in a host's own process.
 //
-// A stack reveals paths and code, so a response has one only if its request has `isFromHost`. Every gateway since
-// release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot set it. Sessions record
-// the response without the stack, which keeps stacks out of retries, the replicated log and backups.
+// A stack reveals file paths and code, so a response includes the stack only if the request has
+// `isFromHost`. A remote client cannot set that field: since release 0.3.0, the host that receives
+// a remote request rebuilds it from the allowed fields. Sessions store the response without the
+// stack, so stacks never appear in the responses to retries, the replicated log or backups.
 import type { LogFields } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import { isBugResponse } from './messages.ts'
@@ -24,9 +26,9 @@ const LOG_EVERY_MS = 10_000
 /** A function that has thrown. */
 export interface Failure {
   readonly kind: 'command' | 'query' | 'timer' | 'migration'
-  /** The name of the function, or the key of the record that was to migrate. */
+  /** The name of the function. For a migration, the key of the record. */
   readonly name: string
-  /** The result of `errorResponse`. */
+  /** The error response, as created by `errorResponse`. */
   readonly failure: string
   readonly thrown?: unknown
   /** Set for a timer that was refused for lack of space, and will run again. */
@@ -39,7 +41,7 @@ export type Outcome = Omit<Failure, 'failure'> & { readonly failure: string | un
 /** The state of the log's rate limit, by function and log level. */
 type Pauses = Map<string, { readonly untilMs: number; suppressed: number }>
 
-/** All shards of a store on one host share a rate limit. */
+/** The log rate limits by host and program. All shards of a store on one host share them. */
 const pausesByHost = new WeakMap<object, WeakMap<Program, Pauses>>()
 
 /** The stack of a thrown value, if it has one. Never throws. */
@@ -62,8 +64,8 @@ export function withStack(response: string, call: Invocation, thrown: unknown): 
 }
 
 /**
- * Logs a failure with its stack, rate-limited. A deliberate refusal is logged at debug level, unless it comes from a timer or
- * migration, which has no caller to receive the error.
+ * Logs a failure with its stack, rate-limited. A deliberate refusal is logged at debug level,
+ * unless it comes from a timer or migration, which has no caller to receive the error.
  */
 export function logFailure(
   context: Reporter,
@@ -73,7 +75,8 @@ export function logFailure(
   const isError = kind === 'timer' || kind === 'migration' || isBugResponse(failure)
   const level = isWaiting ? 'warn' : isError ? 'error' : 'debug'
   const functions = machine.program[kind === 'query' ? 'queries' : 'commands']
-  // Unknown names share one key, because callers can send any number of them.
+  // All unknown function names share one rate limit. Callers can send any number of such names, so
+  // an entry for each name would grow the map without bound.
   const key = `${level}/${kind}/${Object.hasOwn(functions, name) ? name : ''}`
   const [pauses, nowMs] = [pausesOf(context), host.clock.now()]
   const pause = pauses.get(key)
@@ -93,7 +96,7 @@ export function logFailure(
   )
 }
 
-/** Counts the functions of an applied batch, and logs their failures. */
+/** Reports each function of an applied batch to `onRun` for the metrics, and logs the failures. */
 export function reportOutcomes(context: Reporter, outcomes: readonly Outcome[]): void {
   for (const { kind, name, failure, thrown, isWaiting } of outcomes) {
     if (kind !== 'migration' && !isWaiting) context.onRun?.(kind, failure !== undefined)

@@ -1,4 +1,6 @@
-// The receipts and charges of a shard on disk. The corresponding members of the in-memory tree stay empty.
+// Keeps a shard's `CallerTables` on disk instead of in the in-memory tree. The table `receipts`
+// holds the response to each idempotency key until it expires. The table `charges` holds the bytes
+// that each user has added to each record.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Tree } from '../../json/tree.ts'
@@ -10,17 +12,23 @@ import { MARK } from './disk-members.ts'
 import type { DiskMembers, Found } from './disk-members.ts'
 import { idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
-/** The key prefixes in the table `derived`: the bytes of each user, the charges on each key, and receipts by expiry. */
+/**
+ * The key prefixes of three indexes in the table `derived`: the total bytes of each user, the ids
+ * of the charges on each record, and the receipts in order of expiry.
+ */
 const [USER, CHARGES, EXPIRY] = ['a', 'c', 'e']
 
 export class DiskCallers extends CallerTables {
   readonly #members: DiskMembers
   readonly #onLoaded: () => void
-  /** The rows under {@link EXPIRY} that precede the horizon, in order. */
+  /** The keys of the {@link EXPIRY} rows before `#horizon`, in order of expiry. */
   readonly #loaded = new Set<RawKey>()
-  /** The key from which expiry rows are not loaded yet; `undefined` if all are loaded. */
+  /** The key at which the next load of expiry rows starts, or `undefined` if all are loaded. */
   #horizon: RawKey | undefined
-  /** For each row that changes during a load, whether it was added. */
+  /**
+   * Set while expiry rows are being loaded. It maps each row that changes in the meantime to true
+   * if the row was added, and to false if it was deleted.
+   */
   #changed: Map<RawKey, boolean> | undefined
 
   /** @param onLoaded - called after more expiry rows have been loaded */
@@ -66,14 +74,14 @@ export class DiskCallers extends CallerTables {
     return isNeeded && this.#changed === undefined ? this.#loadExpiries() : undefined
   }
 
-  /** Opens a generation that is already on disk. */
+  /** Initializes this object from the tables that an earlier process has written. */
   open(receiptBytes: number): Promise<void> {
     this.receiptBytes = receiptBytes
     this.#horizon = EXPIRY
     return this.#loadExpiries()
   }
 
-  /** Stores a row of a snapshot. */
+  /** Stores a row that was read from a snapshot. */
   adopt(table: Table, id: string, row: Row): void {
     this.#replace(table, id, row, undefined)
   }
@@ -99,7 +107,7 @@ export class DiskCallers extends CallerTables {
       if (row !== null) this.#setExpiry(id, row as Receipt, true)
       return
     }
-    // As in memory, a changed charge becomes the last of its key.
+    // Move a changed charge to the end of its record's list, as the in-memory tables do.
     const ids = [...(this.chargesOn(key) ?? [])].filter((other) => other !== id)
     if (row !== null) ids.push(id)
     this.#setDerived(CHARGES, key, ids.length > 0 ? ids : undefined)
@@ -111,7 +119,11 @@ export class DiskCallers extends CallerTables {
     this.#note(row, isAdded)
   }
 
-  /** An added row lowers the horizon instead of joining the loaded rows, which keeps those few and in order. */
+  /**
+   * Updates the loaded expiry rows after a row was added or deleted. If a row is added before the
+   * horizon, the horizon moves back to that row, and the later rows are unloaded. This keeps
+   * `#loaded` small and sorted.
+   */
   #note(row: RawKey, isAdded: boolean): void {
     this.#changed?.set(row, isAdded)
     if (!isAdded) return void this.#loaded.delete(row)

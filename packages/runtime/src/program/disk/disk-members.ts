@@ -1,7 +1,11 @@
-// One generation of the large members of a shard's tree, in a database: records, receipts and charges.
+// Stores the large parts of a shard's state in a database: the records, the receipts (responses to
+// idempotency keys) and the charges (bytes stored by each user). These parts are called members,
+// because each is a top-level property of the shard's JSON tree. An instance holds one generation,
+// which is one complete copy of the data. A restore writes a new generation beside the current one.
 //
-// One table has their rows in the order of a snapshot, which is that of `Object.keys`: integers ascending, and then the other
-// keys as they were added. Another table finds the position of a key.
+// The table `#rows` stores the values under keys called positions, which sort in snapshot order.
+// That is the order of `Object.keys`: integer keys ascending, and then the other keys in insertion
+// order. The table `#keys` maps each key to its position.
 import { QuorateError, assert, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { damaged } from '../../disk/checked-database.ts'
 import { DiskCaptures } from '../../disk/disk-captures.ts'
@@ -17,23 +21,26 @@ import { rawOf, textOf } from './row-keys.ts'
 import { LETTERS, decodeRow, encodeRow, snapshotLines } from './snapshot-rows.ts'
 import type { Member } from './snapshot-rows.ts'
 
-/** The most rows that one range read returns. */
+/** The maximum number of rows that one range read returns. */
 const PAGE_ROWS = 512
-/** The placeholder value for a row of `derived` that has all its information in its key. */
+/** The placeholder value for a row of the table `derived` whose key holds all the information. */
 export const MARK: Uint8Array = /* @__PURE__ */ Uint8Array.of(46)
 /**
- * No call can store a longer id, but any call can look one up. Such lookups must not reach the key encoding, which has a
- * limit.
+ * No call can store an id longer than this, but a call can look up an id of any length. Such a
+ * lookup must return early, because the key encoding has a length limit.
  */
 const ID_LENGTH_MAX = 8_192
-/** The first character of a position in `keys`: whether the key exists, or has a record only for its tasks. */
+/**
+ * The first character of each value in `#keys`, before the position. A key is unlisted if it was
+ * deleted, and its record remains only to hold its tasks.
+ */
 const [LISTED, UNLISTED] = ['+', '-']
 
-/** A stored member. */
+/** A value that was read from the database, with its position. */
 export interface Found {
   readonly position: RawKey
   readonly value: unknown
-  /** The length of its row. */
+  /** The size of the stored row. */
   readonly bytes: number
 }
 
@@ -46,12 +53,21 @@ interface Page {
 export class DiskMembers {
   readonly storage: Records
   readonly generation: Generation
-  /** Data derived from the rows, such as due times and the bytes of each user. Each kind of row has its own first letter. */
+  /**
+   * Indexes that are derived from the rows, such as due times and the bytes of each user. The keys
+   * of each index start with a different letter.
+   */
   readonly derived: Table
   readonly captures: DiskCaptures
-  /** The number of non-integer keys that were ever added. It determines the position of the next such key. */
+  /**
+   * The number of non-integer keys that were ever added. It determines the position of the next
+   * such key.
+   */
   added: number
-  /** Set once another generation is committed. This one is then being deleted, and only its captures may be read. */
+  /**
+   * Set once another generation has been committed. This generation is then being deleted, and only
+   * snapshots that are already open may still read it.
+   */
   isReplaced = false
   readonly #keys: Table
   readonly #rows: Table
@@ -66,13 +82,16 @@ export class DiskMembers {
     this.captures = new DiskCaptures(storage, generation)
   }
 
-  /** The memory of the changes since the last {@link save}, roughly. */
+  /** The approximate memory used by the changes that are buffered since the last {@link save}. */
   get changedBytes(): number {
     const tables = this.#keys.changedBytes + this.#rows.changedBytes + this.derived.changedBytes
     return tables + this.captures.changedBytes
   }
 
-  /** Reads a stored member. This changes nothing, so a time limit may stop it at any point. */
+  /**
+   * Reads the value of a key. This changes nothing, so a time limit may safely stop it at any
+   * point.
+   */
   read(member: Member, id: string): Found | undefined {
     this.#checkCurrent()
     const entry = id.length > ID_LENGTH_MAX ? undefined : this.#keys.get(keyOf(member, id))
@@ -84,7 +103,10 @@ export class DiskMembers {
     return { position, value, bytes: row.length }
   }
 
-  /** Gives a key a position unless it has one, and records whether listings show it. */
+  /**
+   * Stores the position of a key and whether the key is listed, and returns the position. A new
+   * position is assigned unless `known` is given.
+   */
   place(member: Member, id: string, known: RawKey | undefined, isListed: boolean): RawKey {
     assert(id.length <= ID_LENGTH_MAX, 'the keys of records and callers have limits')
     const position =
@@ -95,7 +117,7 @@ export class DiskMembers {
     return position
   }
 
-  /** Returns the length of the row. */
+  /** Writes a value at a position, and returns the size of its row in bytes. */
   write(position: RawKey, id: string, value: unknown, hadRow: boolean): number {
     const row = encodeRow(id, value)
     this.#setRow(position, row, hadRow)
@@ -107,12 +129,12 @@ export class DiskMembers {
     if (hadRow) this.#setRow(position, undefined, true)
   }
 
-  /** The keys of a member, in order. */
+  /** Scans all keys of a member in sorted order. */
   ids(member: Member): KeyScan {
     return this.#scan(this.#keys, rangeOf(LETTERS[member]), PAGE_ROWS, () => true)
   }
 
-  /** The keys that exist, in order from `first` on. */
+  /** Scans the listed keys of the records in sorted order, starting at `first`. */
   listedIds(first: string, pageRows: number): KeyScan {
     const range = {
       ...rangeOf(LETTERS.state),
@@ -121,13 +143,19 @@ export class DiskMembers {
     return this.#scan(this.#keys, range, pageRows, (entry) => entry[0] === LISTED.charCodeAt(0))
   }
 
-  /** The strings that follow a letter in the keys of `derived`, in order from `first` on. */
+  /**
+   * Scans the index of `derived` that has the prefix `letter`, in sorted order and starting at
+   * `first`. It yields the keys without their prefix.
+   */
   derivedIds(letter: string, first: string = ''): KeyScan {
     const range = { ...rangeOf(letter), start: letter + rawOf(first) }
     return this.#scan(this.derived, range, PAGE_ROWS, () => true)
   }
 
-  /** A page of the rows of `derived` from `start` on that have the same first letter as `start`. */
+  /**
+   * Reads a page of rows from `derived`, beginning at `start`. The first letter of `start` selects
+   * the index.
+   */
   derivedPage(start: RawKey): Promise<Page> {
     return this.#page(this.derived, { ...rangeOf(start.slice(0, 1)), start }, PAGE_ROWS)
   }
@@ -140,7 +168,10 @@ export class DiskMembers {
     return batch
   }
 
-  /** The lines of a snapshot whose large members are the current rows, however late it is read. */
+  /**
+   * Returns the lines of a snapshot of `saved`, with the large members taken from the database. The
+   * snapshot has the rows at the time of this call, even if it is read after they change.
+   */
   snapshot(saved: object): AsyncIterable<Uint8Array> {
     return snapshotLines(saved, this.captures.open(this.#rows, ''))
   }
@@ -156,7 +187,8 @@ export class DiskMembers {
       const reading = this.#page(table, { ...range, start }, pageRows).then((read) => {
         page = read
       })
-      // A caller that does not await the promise gets the same promise again at its next step.
+      // The loop below yields this promise until the page has arrived. The caller may never await
+      // it, so add a handler that prevents an unhandled rejection.
       reading.catch(ignore)
       while (page === undefined) yield reading
       for (const [key, row] of page.rows) if (isWanted(row)) yield textOf(key.slice(1))
@@ -179,7 +211,10 @@ export class DiskMembers {
     this.#rows.set(position, row, hadRow)
   }
 
-  /** Refuses reads of a replaced generation. Its partly deleted rows would look like corruption, which stops the replica. */
+  /**
+   * Throws if this generation has been replaced. A read could find its rows partly deleted, which
+   * would look like corruption and stop the replica.
+   */
   #checkCurrent(): void {
     if (!this.isReplaced) return
     throw new QuorateError('UNAVAILABLE', 'the records were replaced during the read: retry')

@@ -1,7 +1,9 @@
-// The pages that a restore from a backup stages, in a database. They can be as large as the shard.
+// Stores the pages of a backup in the database while a shard receives them for a restore. They are
+// kept on disk because together they can be as large as the shard.
 //
-// Each upload has a new number, and writes each page before a root counts it. A replay after a crash therefore finds the
-// pages of its root, however far later uploads have come.
+// Each upload of a backup has a new number, which is part of its pages' keys, so a later upload
+// never overwrites the pages of an earlier upload. A page is also written before the shard commits
+// a state that counts it. After a crash, all pages that the last commit refers to therefore exist.
 import { sealedPut } from '../../disk/checked-database.ts'
 import { sortable } from '../../disk/key-encoding.ts'
 import type { Records } from '../../disk/records.ts'
@@ -20,7 +22,8 @@ export class DiskPages implements StagedPages {
 
   async set(page: number, bytes: Uint8Array): Promise<void> {
     const storage = this.#storage
-    // The write goes through `readRange`, so that a failure stops the shard and closing waits for the write.
+    // `readRange` is used for this write because it stops the shard if the operation fails, and
+    // makes closing the storage wait for the operation.
     await storage.readRange(() => storage.database.write([sealedPut(this.#keyOf(page), bytes)]))
     this.length = Math.max(this.length, page + 1)
   }
@@ -34,7 +37,7 @@ export class DiskPages implements StagedPages {
   }
 }
 
-/** Deletes the uploads with a number below `before`, or all uploads without it. */
+/** Deletes the pages of the uploads numbered below `before`. By default, deletes all pages. */
 export function deletePages(
   storage: Pick<Records, 'database' | 'prefix'>,
   before?: number,
@@ -43,7 +46,10 @@ export function deletePages(
   return storage.database.purge(prefix, prefix + (before === undefined ? '~' : sortable(before)))
 }
 
-/** Pages are stored outside the shard's own prefix, because a commit deletes everything there except the current generation. */
+/**
+ * Pages are stored outside the shard's own key prefix, because a commit deletes everything under
+ * that prefix except the shard's current tables.
+ */
 function pagesPrefix({ prefix }: Pick<Records, 'prefix'>): string {
   return `staged/${prefix}`
 }

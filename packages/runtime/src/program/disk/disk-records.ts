@@ -1,7 +1,10 @@
-// The records of a shard on disk. The member `state` of the tree is their cache, so batches and changes work as in memory.
+// Keeps the records of a shard on disk. The property `state` of the in-memory tree is a cache of
+// the records, so commands and committed changes use the same code as for a shard in memory.
 //
-// A read only adds to the cache. A record enters the queues of timers, tasks and failures when a change is applied to it, or
-// when its first timer is nearly due, and leaves them when it is evicted. Records with tasks or failed work are never evicted.
+// Reading a record only adds it to the cache. The record's timers, tasks and failures enter the
+// in-memory queues when a change is applied to the record, or when its first timer is nearly due.
+// They leave the queues when the record is evicted. A record with tasks, or with failed timers or
+// tasks, is pinned: it is never evicted.
 import { QuorateError } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Change } from '../../json/changes.ts'
@@ -20,33 +23,40 @@ import { FailedOnDisk } from './failed-on-disk.ts'
 import { earlier, idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
 /**
- * The key prefixes in the table `derived`: records that stay in memory, the first timer that can fire in each other record,
- * and all records that have timers.
+ * The key prefixes of three indexes in the table `derived`. `PINNED` lists the pinned records.
+ * `DUE` lists the other records by the due time of their first timer. `WITH_TIMERS` lists all
+ * records that have timers.
  */
 const [PINNED, DUE, WITH_TIMERS] = ['p', 't', 'w']
 /** A cached record takes about this much heap, plus twice the length of its key and row. */
 const SLOT_BYTES = 300
-/** A load also takes the timers that are due within this time. */
+/** When due timers are loaded from disk, timers that are due within this time are loaded too. */
 const AHEAD_MS = 1_000
 /** Eviction stops once the cache has shrunk to this fraction of its budget. */
 const TRIMMED_RATIO = 0.9
 
-/** A cached key, which need not have a record. */
+/** The cache entry of a key. A key without a record can have an entry too. */
 interface Slot {
   position: RawKey | undefined
   hasRow: boolean
   isListed: boolean
-  /** Its stored row under {@link PINNED} or {@link DUE}. */
+  /** The key of the record's row in the index {@link PINNED} or {@link DUE}, if it has a row. */
   wake: RawKey | undefined
-  /** Whether it has a stored row under {@link WITH_TIMERS}. */
+  /** Whether the record has a row in the index {@link WITH_TIMERS}. */
   hasTimers: boolean
   bytes: number
+  /** Whether the record's timers, tasks and failures are in the in-memory queues. */
   isQueued: boolean
-  /** Whether it has changed again since the last eviction passed it. */
+  /**
+   * Whether the record was changed again after it entered the queues. If so,
+   * {@link DiskRecords.trim} clears this flag and skips the record once, instead of evicting it.
+   */
   isUsed: boolean
 }
 
-/** What the root stores about the records. */
+/**
+ * The summary of the records that is saved with each commit, so that a restart need not scan them.
+ */
 export interface SavedRecords {
   readonly size: number
   readonly versions: readonly (readonly [version: number, records: number])[]
@@ -68,26 +78,40 @@ export class DiskRecords extends RecordIndex {
   readonly members: DiskMembers
   /** The keys whose changes have not been written to the tables yet. */
   readonly dirty: Set<string> = new Set()
-  /** The heap that the dirty records took before their changes. */
+  /** The estimated heap size of the records in `dirty`, measured before they were changed. */
   dirtyBytes = 0
   readonly #context: RecordsContext
-  /** Least recently inserted first. */
+  /** The cache entries in eviction order, oldest first. */
   readonly #slots = new Map<string, Slot>()
   readonly #pinned = new Map<string, Slot>()
-  /** The bytes of `#slots`. */
+  /** The estimated heap size of the entries in `#slots`. */
   #bytes = 0
   /** The bytes of all pinned records, including those that are still in `#slots`. */
   #pinnedBytes = 0
   #isTrimQueued = false
-  /** No record outside the queues has an earlier row under {@link DUE}; `undefined` if none has any. */
+  /**
+   * The key in the index {@link DUE} at which the next load starts. All records with earlier rows
+   * are already in the queues. It is `undefined` if there is nothing to load.
+   */
   #horizon: RawKey | undefined
-  /** Set during a load. Its `horizon` is the earliest due row of the records that were evicted meanwhile. */
+  /**
+   * Set while due timers are being loaded. Its `horizon` is the earliest {@link DUE} row among the
+   * records that were evicted during the load.
+   */
   #loading: { horizon: RawKey | undefined } | undefined
-  /** The records of the last load. If a small cache evicted them before their timers fire, it would load them endlessly. */
+  /**
+   * The keys of the records that the last load has queued. They are not evicted while they have
+   * timers, because a small cache would otherwise evict and reload them endlessly before the timers
+   * fire.
+   */
   #loaded: ReadonlySet<string> = new Set()
-  /** Identifies the version and the fields of this host's program. */
+  /** Identifies this host's program by its version and its initial record. */
   readonly #signature: string
-  /** The signature that all records are known to fit. It saves each new leader a scan of all records. */
+  /**
+   * The signature of a program for which all records are known to be up to date: they have its
+   * version and all its fields. If it equals `#signature`, a new leader need not scan the records
+   * for migration.
+   */
   #fits: string | undefined
   #unfitWrites = 0
 
@@ -149,7 +173,8 @@ export class DiskRecords extends RecordIndex {
 
   override loadDue(nowMs: number): Promise<void> | undefined {
     const { unloadedAt, nextAt } = this.queue
-    // The queued timers that may fire come first, so a backlog is not loaded faster than it drains.
+    // Load due timers from disk only when the queue has no earlier timers left. This keeps a
+    // backlog from being loaded faster than its timers fire.
     const isNeeded = unloadedAt <= nowMs && unloadedAt < nextAt
     return isNeeded && this.#loading === undefined ? this.#loadFrom(nowMs) : undefined
   }
@@ -158,7 +183,8 @@ export class DiskRecords extends RecordIndex {
     try {
       this.members.storage.check()
     } catch (cause) {
-      // The replica stops with the cause, and callers retry on the next leader.
+      // The replica stops because of the storage error. Throw a retryable error, so that callers
+      // retry on the next leader.
       const message = `the records cannot be read on this host: ${(cause as Error).message}`
       throw new QuorateError('UNAVAILABLE', message, { cause })
     }
@@ -172,12 +198,12 @@ export class DiskRecords extends RecordIndex {
     if (!this.dirty.has(key)) this.dirtyBytes += slot.bytes
     this.dirty.add(key)
     if (change[1].length <= 2) this.#place(key, slot)
-    // A failed read stops the replica by itself.
+    // The error can be ignored, because a failed read stops the replica.
     this.failed.replaceExample()?.catch(ignore)
     return key
   }
 
-  /** Moves a record that a snapshot has put into the tree to the tables. */
+  /** Moves a record from the tree to the database tables, while a snapshot is being restored. */
   adopt(key: string): void {
     const slot = emptySlot(key)
     this.#slots.set(key, slot)
@@ -189,7 +215,7 @@ export class DiskRecords extends RecordIndex {
     if (!isPinned(slot)) this.#evict(key, slot)
   }
 
-  /** Passes the changed records to the tables. */
+  /** Writes the changed records to the tables, which buffer them until the next commit. */
   writeDirty(): void {
     for (const key of this.dirty) this.#write(key, this.#slotOf(key))
     this.dirty.clear()
@@ -203,7 +229,10 @@ export class DiskRecords extends RecordIndex {
     return { size, versions, failed: failed.size, timers: this.queue.total, fits: this.#fits }
   }
 
-  /** Opens a generation that is already on disk. It reads only the pinned records, and one failed record. */
+  /**
+   * Initializes this object from the tables that an earlier process has written. The only records
+   * that it reads are the pinned records, and one record whose migration has failed.
+   */
   async open({ size, versions, failed, timers, fits }: SavedRecords): Promise<void> {
     this.size = size
     for (const [version, count] of versions) this.sizeByVersion.set(version, count)
@@ -218,12 +247,16 @@ export class DiskRecords extends RecordIndex {
     await this.#loadFrom(-Infinity)
   }
 
-  /** Evicts clean records. No batch may be running, since it changes the cached objects. */
+  /**
+   * Evicts records without unwritten changes, if the cache exceeds its budget. This must not be
+   * called while a batch of commands is running, because the batch changes the cached objects.
+   */
   trim(): void {
     this.#isTrimQueued = false
     const bytesMax = this.#context.cacheBytesMax()
     if (this.#bytes <= bytesMax) return
-    // A slot that is not evicted moves to the end of the map, where the loop visits it again. `left` bounds the loop.
+    // A skipped entry moves to the end of the map, where the loop visits it again. `left` keeps the
+    // loop from running forever.
     let left = 2 * this.#slots.size
     for (const [key, slot] of this.#slots) {
       if (this.#bytes <= TRIMMED_RATIO * bytesMax || left-- === 0) return
@@ -255,7 +288,11 @@ export class DiskRecords extends RecordIndex {
     this.queue.unloadedAt = timeOf(row)
   }
 
-  /** A time limit may stop this anywhere: the record counts as cached only once its slot is set. */
+  /**
+   * Returns the cache entry of a key, and reads the record from disk if it is not cached. A time
+   * limit may safely stop this at any point, because the record counts as cached only once its
+   * entry is in `#slots`.
+   */
   #slotOf(key: string): Slot {
     const cached = this.#slots.get(key) ?? this.#pinned.get(key)
     if (cached !== undefined) return cached
@@ -304,7 +341,11 @@ export class DiskRecords extends RecordIndex {
     this.tree.index.deleted(this.records, key)
   }
 
-  /** Assigns or removes the position of a key. Positions follow the order of the changes, like the keys of a plain object. */
+  /**
+   * Assigns a position to a new record, or removes the position of a deleted record. Positions
+   * order the records in a snapshot. They are assigned as changes are applied, so that the order
+   * equals the key order of a plain object.
+   */
   #place(key: string, slot: Slot): void {
     const record = this.records[key]
     if (record === undefined) {
@@ -337,7 +378,8 @@ export class DiskRecords extends RecordIndex {
     if (isPinned(slot)) this.#pinnedBytes += slot.bytes
     const isUnfit = this.#isUnfit(record)
     if (isUnfit) this.#unfitWrites++
-    // This host cannot tell whether the record fits the program of another release.
+    // An outdated record invalidates `#fits`. If `#fits` names another program than this host runs,
+    // any write invalidates it, because this host cannot check the record against that program.
     if (isUnfit || this.#fits !== this.#signature) this.#fits = undefined
   }
 
@@ -379,9 +421,12 @@ function hasTimers(record: StoredRecord | undefined): boolean {
 }
 
 /**
- * The row that causes a record to be loaded into the queues: when it is due if it has only ordinary timers, else at startup.
+ * Returns the key of the index row that causes a record to be loaded into the queues. A record with
+ * only ordinary timers gets a {@link DUE} row, and is loaded when its first timer is due. A record
+ * with other work gets a {@link PINNED} row, and is loaded at startup.
  *
- * The ordinary timers of a failed record need no row, because they wait for the change that repairs the record.
+ * If the record's migration has failed, its ordinary timers get no row. They cannot fire until a
+ * change repairs the record, and that change loads the record.
  */
 function wakeOf(key: string, { timers, failure }: StoredRecord): RawKey | undefined {
   let at = Infinity

@@ -1,5 +1,9 @@
-// Makes the state machine of a shard with records durable (ADR 118). Changes are buffered, and a commit writes them together
-// with a root, which has the applied index and everything that is bounded: the ledger, the sessions and some counts.
+// Keeps the state of a shard in a database, for a store with `perKey` (ADR 118).
+//
+// Changes are buffered in memory. A commit writes them to the database together with the root, a
+// single value that holds the applied index and all state of bounded size: the version and
+// revision, the sessions and some counters. The root also names the current generation, which is
+// the set of tables that holds the records. Restoring a snapshot fills a new generation.
 import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
@@ -23,16 +27,22 @@ import { BUFFERED_BYTES_MAX, fillTables } from './fill-tables.ts'
 import type { DiskParts } from './fill-tables.ts'
 
 /**
- * A commit starts after this many changed records, bytes of changed records, or bytes of log entries. This bounds both the
- * heap and the replay after a restart.
+ * A commit starts after this many changed records, bytes of changed records, or bytes of log
+ * entries. These limits bound the heap usage, and the amount of log to apply again after a restart.
  */
 const COMMIT = { records: 256, recordBytes: 4_194_304, bytes: 524_288 }
-/** Entries wait for the disk once this many commits' worth of changes is buffered. */
+/**
+ * Applying entries pauses until the current disk write ends, once the buffered changes reach this
+ * multiple of a commit limit.
+ */
 const BACKLOG_MAX = 4
 /** Entries are applied in slices of this many bytes, between which a commit can begin. */
 const SLICE_BYTES = 32_768
 
-/** The first part of a root. A snapshot without the large members follows. */
+/**
+ * The first part of the root. The second part is a snapshot of the state machine that omits the
+ * data that is stored in tables.
+ */
 interface Saved {
   readonly index: LogIndex
   readonly restore: unknown
@@ -50,9 +60,15 @@ export interface StateContext {
   onClosed(): void
 }
 
-/** The storage of one replica's state. Pass it to a `ProgramMachine`, and then call {@link start} and {@link claim}. */
+/**
+ * The storage of one replica's state. Pass it to a `ProgramMachine`, and then call {@link start}
+ * and {@link claim}.
+ */
 export class DiskState implements StateStorage {
-  /** Whether growth is refused for lack of disk space. Even a little deleted data is then worth a compaction. */
+  /**
+   * Whether new data is being refused for lack of disk space. If so, the database is compacted even
+   * if that frees only a little space.
+   */
   isSpaceLow: () => boolean = () => false
   readonly #storage: Records
   readonly #context: StateContext
@@ -62,19 +78,23 @@ export class DiskState implements StateStorage {
   #opening: { readonly generation: Generation; readonly saved: Saved } | undefined
   #machine!: ProgramMachine
   #outer!: Restorable
-  /** The applied log index. It is `undefined` from the start of a snapshot restore until the next flush supplies the index. */
+  /**
+   * The applied log index. It is `undefined` from the start of a snapshot restore until the next
+   * flush supplies the index.
+   */
   #index: LogIndex | undefined = 0
   #bytesSinceCommit = 0
   #isApplying = false
-  /** The generation of the last commit, and those that were begun since. */
+  /** The generation of the last commit, and the generations that were created since then. */
   #generations: DiskMembers[] = []
   /**
-   * The captures and staged pages that the last snapshot reads. They are tracked here because a snapshot that is never read
-   * cannot release them itself.
+   * What the last snapshot reads: its captures (point-in-time views of the tables), and the upload
+   * number of any backup that was being restored. They are tracked here because a snapshot that is
+   * never read cannot release them itself.
    */
   #snapshot: { readonly captures: readonly DiskCapture[]; readonly pages: number } | undefined
   #lastPages = 0
-  /** The uploads before this number are deleted. */
+  /** The pages of all backup uploads with a lower number have been deleted. */
   #firstPages = 0
   #garbage = this.#garbageFrom(0)
 
@@ -85,7 +105,10 @@ export class DiskState implements StateStorage {
     this.#context = context
   }
 
-  /** The approximate heap that the committed state would take if it were held in memory. Read it before {@link start}. */
+  /**
+   * The approximate heap that the committed state would take if it were held in memory. Read it
+   * before {@link start}.
+   */
   get savedBytes(): number {
     return this.#saved === undefined
       ? 0
@@ -126,9 +149,10 @@ export class DiskState implements StateStorage {
   }
 
   /**
-   * Deletes the shard's other stored states, once the log has accepted this one.
+   * Deletes the shard's stored generations other than the one that {@link start} has loaded. Call
+   * this only after the replica has opened, which confirms that the loaded state matches its log.
    *
-   * @param onFailure - called when the database has failed, and at each use from then on
+   * @param onFailure - called when the database fails, and at each later use of the database
    */
   claim(onFailure: () => void): void {
     this.#storage.onFailure = onFailure
@@ -138,18 +162,22 @@ export class DiskState implements StateStorage {
       this.#storage.check()
       if (this.#garbage.isLarge) this.#garbage.compact(this.#storage)
     } catch {
-      // A write has failed while the log was replayed, and the check has called the listener.
+      // A write failed earlier, while the log was being applied. `check` has already reported that
+      // through `onFailure`.
     }
   }
 
-  /** Call it after the replica has closed. If the last commit fails, the log still has the entries. */
+  /**
+   * Commits the remaining changes and closes the storage. Call this after the replica has closed.
+   * If the commit fails, nothing is lost, because the log still has the entries.
+   */
   async close(): Promise<void> {
     try {
       await this.#storage.writing
       if (this.#bytesSinceCommit > 0 && !this.#isApplying) this.#commit()
       await this.#storage.writing
     } catch {
-      // The failure has been reported to the replica.
+      // Ignore the error, because the storage has already reported it through `onFailure`.
     }
     this.#context.onClosed()
     await this.#storage.close()
@@ -173,7 +201,10 @@ export class DiskState implements StateStorage {
     }
   }
 
-  /** Reads a snapshot into a new generation. Meanwhile the current generation keeps serving, and survives a crash. */
+  /**
+   * Reads a snapshot into a new generation. Meanwhile the current generation keeps serving, and
+   * survives a crash.
+   */
   async decode(chunks: AsyncIterable<Uint8Array>): Promise<DiskParts> {
     const parts = this.partsOf(() => {})
     const { tree, records, callers } = parts
@@ -209,7 +240,8 @@ export class DiskState implements StateStorage {
 
   #applyRemaining(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
     for (;;) {
-      // Check the storage, because the outer machine may have mistaken a failed read for a damaged backup.
+      // Throw if a disk read has failed. The outer machine may have caught the error while
+      // restoring a backup, and mistaken it for damage to the backup.
       this.#storage.check()
       this.#isApplying = false
       const waiting = this.#commitIfDue()
@@ -231,7 +263,10 @@ export class DiskState implements StateStorage {
     }
   }
 
-  /** Returns the running write if entries must wait for it, which bounds the memory of changes on a slow disk. */
+  /**
+   * Starts a commit if enough changes are buffered. If far too many are buffered, returns the write
+   * in flight, which the caller must await. This bounds the memory usage on a slow disk.
+   */
   #commitIfDue(): Promise<void> | undefined {
     const { dirty, dirtyBytes, members } = this.#records
     const { writing } = this.#storage
@@ -247,7 +282,8 @@ export class DiskState implements StateStorage {
 
   #takeSnapshot(): ReturnType<Restorable['snapshot']> {
     this.#releaseSnapshot()
-    // Commit first. Otherwise the snapshot would be ahead of the database, and a restart would install it.
+    // Commit first. If the snapshot were newer than the database, a restart would have to restore
+    // the whole snapshot.
     this.#commit()
     const { captures } = this.#records.members
     const earlier = captures.all
@@ -275,7 +311,7 @@ export class DiskState implements StateStorage {
 
   /** Must not resolve before the commit is durable, because the runtime then truncates the log. */
   async #flush(index: LogIndex): Promise<void> {
-    // No snapshot is read during a flush.
+    // The runtime reads no snapshot during a flush, so the last snapshot can be released.
     this.#releaseSnapshot()
     this.#index = index
     this.#commit()
@@ -321,7 +357,11 @@ export class DiskState implements StateStorage {
     return writer.view()
   }
 
-  /** The commit itself deletes the earlier generations. Later ones are those of restores that have failed. */
+  /**
+   * Deletes unused generations and backup pages in the background. The commit already deletes the
+   * generations before `current`. Any generations after `current` were left by failed restores, and
+   * are deleted here.
+   */
   #deleteUnused(current: DiskMembers): void {
     const storage = this.#storage
     const inBackground = (work: () => Promise<void>): void =>

@@ -1,11 +1,12 @@
-// The records on disk whose migration has failed. Each has a row in `derived`, and the heap has only a count and an example.
+// Tracks the records on disk whose migration has failed. Each such record has a row in the index
+// table `derived`. Only their count and one example, for status reports, are kept in memory.
 import type { FailedRecord, FailedRecords } from '../store/records/failed-records.ts'
 import type { StoredRecord } from '../store/records/record.ts'
 import { MARK } from './disk-members.ts'
 import type { DiskMembers } from './disk-members.ts'
 import { rawOf } from './row-keys.ts'
 
-/** The first letter of the rows. */
+/** The key prefix of these rows in the table `derived`. */
 const FAILED = 'f'
 
 export class FailedOnDisk implements FailedRecords {
@@ -13,7 +14,10 @@ export class FailedOnDisk implements FailedRecords {
   example: FailedRecord | undefined
   readonly #members: DiskMembers
   readonly #recordOf: (key: string) => StoredRecord | undefined
-  /** The key of an example that was removed, until the search for the next example begins. */
+  /**
+   * The key of the previous example. It is set from the removal of that example until the search
+   * for a replacement begins.
+   */
   #removed: string | undefined
   /** The number of the latest search. An earlier search stops when it sees a higher number. */
   #searches = 0
@@ -37,18 +41,21 @@ export class FailedOnDisk implements FailedRecords {
     this.#removed = key
   }
 
-  /** Opens a generation that is already on disk. */
+  /** Initializes this object from the rows that an earlier process has written. */
   open(size: number): Promise<void> {
     this.size = size
     return this.#search([''])
   }
 
-  /** Call it after a change. Begins to search for another example if the change has removed the current one. */
+  /**
+   * Starts a search for another example, if the current example was removed. Call this after each
+   * change to a record.
+   */
   replaceExample(): Promise<void> | undefined {
     const removed = this.#removed
     this.#removed = undefined
-    // Start at the removed key. A sweep repairs records in key order, so a search from the first key would have to skip all
-    // the deleted rows.
+    // Search from the removed key first. The background migration repairs records in key order, so
+    // a search from the first key would have to skip all the rows that it has deleted.
     return removed === undefined ? undefined : this.#search([removed, ''])
   }
 

@@ -1,4 +1,5 @@
-// Reads a snapshot into new tables, as `decodeTree` reads it into memory, but holds only one record at a time.
+// Reads a snapshot into new database tables. Unlike `decodeTree`, which builds the whole state in
+// memory, this decodes one record at a time and moves it to the tables.
 import { ItemReader } from '../../json/snapshot.ts'
 import { emptyLike, isContainer, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
@@ -9,16 +10,19 @@ import type { DiskCallers } from './disk-callers.ts'
 import type { DiskRecords } from './disk-records.ts'
 import { isMember } from './snapshot-rows.ts'
 
-/** Changes are written once they take this much memory. */
+/** Buffered changes are written to the database once they use this much memory. */
 export const BUFFERED_BYTES_MAX = 1_048_576
 
-/** The parts of a state on disk. */
+/** The tree and indexes of a state whose records are on disk. */
 export interface DiskParts extends StateParts {
   readonly records: DiskRecords
   readonly callers: DiskCallers
 }
 
-/** Fills the tables from a snapshot. The last changes stay buffered until the commit that makes the tables the shard's state. */
+/**
+ * Fills the tables from a snapshot. The last changes stay buffered, and are written by the commit
+ * that makes these tables the shard's current state.
+ */
 export async function fillTables(
   parts: DiskParts,
   chunks: AsyncIterable<Uint8Array>,
@@ -38,13 +42,17 @@ export async function fillTables(
   checkSnapshotFormat(parts.tree.root['format'])
 }
 
-/** Puts items into the tree, and moves each complete row on to the tables. */
+/**
+ * Rebuilds the state from a snapshot's items, each of which is a depth, a key and a value. Items go
+ * into the in-memory tree. As soon as a row (a record or an entry of `CallerTables`) is complete,
+ * it is moved from the tree to the tables.
+ */
 class Items {
   readonly #parts: DiskParts
-  /** The container at each depth. */
+  /** The object or array that receives the next item of each depth. */
   readonly #parents: unknown[]
   #member = ''
-  /** The key of the row that deeper items belong to. */
+  /** The key of the row that is being read. Items of depth 2 or more belong to this row. */
   #row: string | undefined
 
   constructor(parts: DiskParts) {

@@ -1,4 +1,5 @@
-// The database in which a host keeps the records of its custom stores, and the cache that their shards share.
+// The database in which a host keeps the records of its custom stores, and the cache that their
+// shards share.
 import type { ShardId } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import { CheckedDatabase } from '../../disk/checked-database.ts'
@@ -13,11 +14,11 @@ const CACHE_BYTES = 33_554_432
 
 export class RecordDatabase {
   readonly checked: CheckedDatabase
-  /** The heap for the cached records of all shards, roughly. */
+  /** The approximate heap budget for the cached records of all shards together, in bytes. */
   cacheBytes: number = CACHE_BYTES
   readonly #open = new Set<DiskState>()
 
-  /** The stores that are given the same database share one instance. */
+  /** Returns the instance for `database`. All stores that use a database share one instance. */
   static of(database: KvDatabase): RecordDatabase {
     const all = sharedState('runtime/record-databases', () => new WeakMap<object, RecordDatabase>())
     const shared = all.get(database) ?? new RecordDatabase(database)
@@ -30,15 +31,16 @@ export class RecordDatabase {
   }
 
   /**
-   * Whether the database has stopped on a full volume that now has free space again. To restart the database, close all
-   * shards and then open one.
+   * Whether the database has stopped because its disk was full, and the disk has free space again.
+   * To restart the database, close all shards and then open any shard.
    */
   get canRecover(): boolean {
     return this.checked.isFull && this.checked.freeBytes() >= REOPEN_FREE_BYTES
   }
 
   /**
-   * Opens the state of a shard. The caller must have dropped a state whose log is gone.
+   * Opens the stored state of a shard. If the shard's log has been deleted, the caller must first
+   * delete the old state with {@link drop}.
    *
    * @param prefix - identifies the store
    */
@@ -60,7 +62,7 @@ export class RecordDatabase {
     await storage.destroy()
   }
 
-  /** Deletes the staged pages of all shards of a store. */
+  /** Deletes the pages that restores from backups have stored, for all shards of a store. */
   deletePages(prefix: string): Promise<void> {
     return deletePages({ database: this.checked, prefix: `${prefix}/` })
   }

@@ -1,5 +1,9 @@
-// The format of a row, and the snapshot of a table of rows. Its lines equal those of `encodeTree`, because comparisons of
-// replicas hash each line. A row is `[size,"key",value]`, so an ordinary one becomes an item of a line without being parsed.
+// Defines the format of a database row, and builds a snapshot from such rows.
+//
+// A snapshot consists of lines, and each line is a JSON array of items `[depth,"key",value]`. The
+// lines must equal those that `encodeTree` writes for a state in memory, because replicas are
+// compared by hashing each line. A row is stored as `[size,"key",value]`, so most rows can be
+// turned into items without parsing, by replacing the size with the depth.
 import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CapturedTable } from '../../disk/captured-table.ts'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
@@ -9,17 +13,20 @@ import { LINE_SIZE, sizedItemsOf } from '../../json/snapshot.ts'
 import { STATE_DEPTH_MAX, emptyLike, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 
-/** The members of a tree that are stored as table rows. */
+/** The top-level properties of a shard's JSON tree that are stored as database rows. */
 export type Member = 'state' | 'receipts' | 'charges'
 
-/** The first letter of the keys and positions of each member. */
+/** The one-letter prefix of the database keys of each {@link Member}. */
 export const LETTERS: Readonly<Record<Member, string>> = { state: 's', receipts: 'r', charges: 'c' }
 
 const BYTE = { quote: 34, comma: 44, zero: 48, one: 49, bracket: 91, backslash: 92, asciiMax: 127 }
-/** What `Capture.sizeOf` counts for an empty object. */
+/** The size that `Capture.sizeOf` returns for an empty object. */
 const EMPTY_SIZE = 8
 
-/** An item of a line, and what it counts toward the size of the line. With `isRow`, the bytes lack the item's leading `[1`. */
+/**
+ * An encoded item, and the size that it counts toward the limit of its line. If `isRow` is set, the
+ * bytes come directly from a row, and the writer must put `[1` before them.
+ */
 type Piece = readonly [bytes: Uint8Array, size: number, isRow?: true]
 
 export function isMember(name: string): name is Member {
@@ -36,9 +43,12 @@ export function decodeRow(row: Uint8Array): [id: string, value: unknown] {
   return [id, withoutPrototypes(value)]
 }
 
-/** The lines of `saved`, with its large members from a capture. It releases the capture at its end. */
+/**
+ * Returns the lines of a snapshot of `saved`. Each {@link Member} is read from `capture`, a
+ * point-in-time view of the rows. The capture is released when the iteration ends.
+ */
 export function snapshotLines(saved: object, capture: DiskCapture): AsyncIterable<Uint8Array> {
-  // Encode the small members now, because they may change before the snapshot is read.
+  // Encode the other properties immediately, because they may change before the snapshot is read.
   const members = Object.entries(saved).map(([name, value]) =>
     isMember(name) ? storedPieces(capture.rows, name) : [piecesOf(name, value, 0)],
   )
@@ -78,10 +88,14 @@ async function* linesOf(
   }
 }
 
-/** A small member becomes a single item. A larger member becomes an empty object, which ends the line, followed by its rows. */
+/**
+ * Yields the items of a member from its rows. A member that fits into one line becomes a single
+ * item. A larger member becomes an item with an empty object, which ends the current line, followed
+ * by the items of its rows.
+ */
 async function* storedPieces(table: CapturedTable, name: Member): AsyncGenerator<readonly Piece[]> {
   const end = `${LETTERS[name]}~`
-  /** The rows so far, until they are known to exceed a line. */
+  /** The rows read so far. They are held back until it is known whether they fit into one line. */
   let held: Uint8Array[] | undefined = []
   let heldSize = EMPTY_SIZE
   for (let start: string | undefined = LETTERS[name]; start !== undefined && start < end;) {
@@ -126,8 +140,8 @@ function valueSizeOf(row: Uint8Array): number {
 }
 
 /**
- * The size of a row's value plus the length of its key. The row is parsed only if the key has escapes or non-ASCII
- * characters.
+ * The size of a row's value plus the length of its key. The row is parsed only if the key has
+ * escapes or non-ASCII characters.
  */
 function itemSizeOf(row: Uint8Array): number {
   const from = row.indexOf(BYTE.comma) + 2
@@ -139,7 +153,10 @@ function itemSizeOf(row: Uint8Array): number {
   return valueSizeOf(row) + end - from
 }
 
-/** A capture that reads the current values. Do not keep it beyond one call, because it caches the keys of large objects. */
+/**
+ * Returns a `Capture` that reads the current values of objects. Use it for only one operation,
+ * because it caches the keys of large objects and would miss later changes.
+ */
 function plainView(): Capture {
   return new Capture(new KeyIndex())
 }

@@ -1,5 +1,9 @@
-// Claims pause the commands of a group. `Ledger.migrator` stores one as a string: the id of a migrating host, or the JSON
-// with which release 0.4.0 announced a slow command. Later releases only wait for the second kind, and end it.
+// A claim is a replicated marker that pauses the commands of a group. `Ledger.migrator` stores the
+// claim as a string, which is one of:
+//
+// - The id of a host that is migrating the state.
+// - A JSON object with which a host of release 0.4.0 announced a slow command. Later releases do
+//   not create such claims. They wait for them, and end them if the host has failed.
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { ProgramContext } from '../replica/context.ts'
@@ -21,7 +25,11 @@ export function claimOf({ ledger }: ProgramMachine): StoredClaim | undefined {
   return { ...JSON.parse(text), kind: 'command' } as StoredClaim
 }
 
-/** The slow function that needs the current revision, according to a claim or a notice. */
+/**
+ * Returns the name and host of a slow function whose work would be lost if the group's state
+ * changed. The function is known from a claim, or from a notice that its host has sent (see
+ * `slow-functions.ts`).
+ */
 export function holderOf({
   machine,
   replica,
@@ -32,7 +40,10 @@ export function holderOf({
   return machine.ledger && slow.holderOf(replica.group, machine.ledger.revision)
 }
 
-/** Call it before proposing anything that changes the revision. */
+/**
+ * Throws `UNAVAILABLE` while the group waits for a slow function. Call this before proposing an
+ * entry that changes the state, because that entry would invalidate the slow function's work.
+ */
 export function checkNotHeld(context: ProgramContext): void {
   const holder = holderOf(context)
   if (holder === undefined) return

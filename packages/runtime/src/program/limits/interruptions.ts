@@ -1,5 +1,9 @@
-// The replicated record of slow calls and timers whose host has failed while running them. One failure must not lose a
-// nightly job, so the function runs once more. The function may also have caused the failure, so there is no third run.
+// Records interruptions in the replicated state. A slow command or timer is interrupted if its host
+// fails while running it.
+//
+// After one interruption the function runs again, so that a host failure does not lose work such as
+// a nightly job. After two interruptions it does not run again, because the function itself may be
+// causing the failures.
 import type { Change } from '../../json/changes.ts'
 import { claimOf } from './claims.ts'
 import type { ProgramContext } from '../replica/context.ts'
@@ -10,8 +14,8 @@ import { FAILURES_ID, failureLogIn, newFailureLog } from '../store/timers/stored
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 
 /**
- * The most interruptions that are kept. Each one requires a host failure, so older entries belong to functions that ended
- * long ago.
+ * The maximum number of stored interruptions. Each interruption requires a host failure, so any
+ * older entries belong to functions that ended long ago.
  */
 const INTERRUPTIONS_MAX = 32
 
@@ -26,7 +30,10 @@ export function interruptionChange(timers: StoredTimers, id: string): Change {
   return ['set', ['timers'], FAILURES_ID, { ...log, interrupted }]
 }
 
-/** Logs an interruption at the current revision, so that it counts once however many hosts have noticed it. */
+/**
+ * Writes an interruption to the log. The entry applies only if the state has not changed in the
+ * meantime, so the interruption counts once even if several hosts report it.
+ */
 export async function recordInterruption(
   context: ProgramContext,
   name: string,
@@ -39,12 +46,17 @@ export async function recordInterruption(
   await catchUp(context)
 }
 
-/** Ends the claim of a failed host of release 0.4.0. Such a host sends no notices, so only a timeout can detect its failure. */
+/**
+ * Returns the two functions of a background job that ends abandoned claims. A host of release 0.4.0
+ * logs a claim before a slow command, which pauses the group. Such a host sends no progress
+ * notices, so only a timeout can show that it has failed.
+ */
 export function abandonedClaims(
   context: ProgramContext,
 ): [dueInMs: () => number, end: () => Promise<void>] {
   const { machine, host } = context
-  // Each staged page makes a new ledger, and counts as progress.
+  // The last ledger seen, and when it was first seen. Each page of effects that the claiming host
+  // logs replaces the ledger object, and so restarts the timeout.
   let seen: readonly [ledger: unknown, atMs: number] = [undefined, 0]
   const dueInMs = (): number => {
     const claim = claimOf(machine)

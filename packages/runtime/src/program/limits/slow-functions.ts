@@ -1,7 +1,11 @@
-// Runs the application's functions under the clock's watchdog, and tracks the slow functions of other hosts (ADR 100).
+// Runs the application's functions under a time limit, and tracks the slow functions of other hosts
+// (ADR 100). A watchdog thread stops a function at its limit. While a slow function blocks the main
+// thread, the watchdog also sends notices to the other hosts, which say what is running.
 //
-// A blocked host loses its leaderships, and retries and due timers would carry its function to each new leader. Its notices
-// let the others wait instead. They protect only availability: safety rests on the revision check of `machine.ts`.
+// A blocked host loses the leadership of its groups. Without notices, each new leader would start
+// the same function for a retry or a due timer, and become blocked too. With notices, the other
+// hosts wait instead. Notices protect only availability. The revision check in `machine.ts` ensures
+// that a command takes effect once.
 import type { GroupId, LogIndex, NodeId, WorkNotice } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import { beginSeries, endSeries } from '../../json/built-ins.ts'
@@ -11,30 +15,41 @@ import { GRACE_MS, runWithin } from './time-limits.ts'
 
 /** A host that has sent no notice for this long is considered failed. */
 const SILENCE_MS = 3_000
-/** A function that runs this long may cost its host its leaderships. */
+/**
+ * A function that runs this long counts as blocking its host, which may then lose the leadership of
+ * its groups.
+ */
 const BLOCKING_MS = 1_000
+/** How long a host remembers stopped functions and the notices of other hosts. */
 const MEMORY_MS = 300_000
-/** The first notice of a function arrives within this time. */
+/** The first notice of a slow function reaches the other hosts within this time of its start. */
 const NOTICE_MS = 500
+/** The maximum number of slow queries whose responses are kept for retries. */
 const KEPT_MAX = 16
 
 /** One run of a function, as its notices describe it. */
 export interface Run {
-  /** Timers and the migrations of records count as commands. */
+  /** Timers and the migrations of single records have the kind `command`. */
   readonly kind: 'command' | 'query' | 'migration'
   readonly store: string
   readonly group: GroupId
   readonly revision: LogIndex
   readonly name: string
-  /** Identifies the work. It is the same for each attempt, on any host. */
+  /** Identifies the work to be done. Every attempt at that work has the same id, on any host. */
   readonly id: string
-  /** The call ID of a query, or empty. Equal queries share their `id`. */
+  /**
+   * For a query, the id of the client's call, and otherwise empty. Separate calls of the same query
+   * with the same arguments have the same `id`, but differ in `call`.
+   */
   readonly call: string
-  /** The key of the record that an `each` query is running on. Hosts of release 0.7.0 neither send nor read it. */
+  /**
+   * For an `each` query, which runs on many records, the key of the current record. Hosts of
+   * release 0.7.0 neither send nor read this field.
+   */
   readonly key?: string | undefined
 }
 
-/** Starts the time limit of a function. */
+/** Tells the watchdog that a function is about to run, which starts its time limit. */
 export type Begin = (run: Run, lowerLimitMs?: number) => void
 
 interface RemoteRun extends Run, Omit<WorkNotice, 'label'> {
@@ -44,24 +59,31 @@ interface RemoteRun extends Run, Omit<WorkNotice, 'label'> {
 
 const instances = new WeakMap<object, SlowFunctions>()
 
-/** All programs of a host share one instance. */
+/** Returns the host's `SlowFunctions`. All programs on a host share one instance. */
 export function slowFunctionsOf(host: Host): SlowFunctions {
   if (!instances.has(host.clock)) instances.set(host.clock, new SlowFunctions(host))
   return instances.get(host.clock) as SlowFunctions
 }
 
 export class SlowFunctions {
-  /** When a function last blocked this host. Its replica states and received notices were out of date at that time. */
+  /**
+   * The time at which this host last resumed after a slow function had blocked it. The host
+   * processes no messages while it is blocked, so its replicas and received notices were out of
+   * date at that time.
+   */
   blockedAtMs: number = -Infinity
-  /** Set while this host proposes the batch of a slow function. */
+  /** The proposal in flight, while this host is proposing the effects of a slow function. */
   committing: Promise<unknown> | undefined
-  /** The current program of each store. After a hot reload has replaced the functions, a stopped function may run again. */
+  /**
+   * The current program of each store, by store name. It is used to detect a hot reload of the
+   * code, after which a function that was stopped at its time limit may run again.
+   */
   readonly programs: Map<string, { readonly queries: object }> = new Map()
   #blockedFromMs = -Infinity
   #blocker: Run | undefined
   readonly #host: Host
   readonly #startedMs: number
-  /** The last run of each host, group and kind. */
+  /** The latest run that each host has reported, for each group and kind of function. */
   readonly #remote = new Map<string, RemoteRun>()
   /** The functions that any host has stopped at their time limit, and when. */
   readonly #stops = new Map<
@@ -75,14 +97,21 @@ export class SlowFunctions {
     this.#startedMs = host.clock.now()
     noticesOf(host.clock).onNotice = (from, notice) => this.#receive(from, notice)
     this.#recall(noticesOf(host.clock).previous)
-    // Starts the watchdog now, so that functions do not inherit the asynchronous context of the first caller.
+    // Start the watchdog here. If the first call started it, later functions would inherit the
+    // asynchronous context of that call.
     host.clock.watch?.({ limitMs: Infinity, run: ignore, end: ignore })
   }
 
   /**
-   * Runs `work`, which calls `begin` before each function, and resolves with whether it has finished. A stop can land
-   * between any two instructions, and skips `finally` blocks. Other code may run before `work`, but not before its `undo`.
-   * If one of its functions has changed a built-in object, `work` runs again to find out which.
+   * Runs `work`, which must call `begin` before each function of the application. Resolves with
+   * true if `work` has finished, and with false if the time limit has stopped it. A stop can happen
+   * between any two instructions, and skips `finally` blocks.
+   *
+   * `work` may start in a later turn of the event loop. `undo` is called directly after `work` has
+   * ended, before any other code runs.
+   *
+   * If a function has changed one of JavaScript's built-in objects, `work` is undone and runs a
+   * second time, with a check after each function to find the offender.
    */
   run(
     limitMs: number,
@@ -99,7 +128,8 @@ export class SlowFunctions {
         if (!isRepeat) beginSeries()
         try {
           work((next, lowerMs) => {
-            // The time limit of the previous function can still strike inside `begin`, so `last` is updated afterwards.
+            // Update `last` only after `begin` has returned. Until then, the watchdog can still
+            // stop the work because of the previous function's time limit.
             begin(labelOf(next), lowerMs)
             last = next
           })
@@ -136,7 +166,10 @@ export class SlowFunctions {
     })
   }
 
-  /** Runs one function, unless it was stopped before. Resolves with whether it has finished. */
+  /**
+   * Runs one function under a time limit, and resolves with whether it has finished. If the
+   * function was stopped recently, resolves with false without running it.
+   */
   async runOne(run: Run, limitMs: number, work: () => unknown): Promise<boolean> {
     if (this.wasStopped(run)) return false
     return this.run(limitMs, (begin) => {
@@ -145,20 +178,29 @@ export class SlowFunctions {
     })
   }
 
-  /** Whether a host has recently stopped this function. It must then fail without running. */
+  /**
+   * Whether any host has recently stopped this function at its time limit. If so, the caller must
+   * fail the function without running it.
+   */
   wasStopped(run: Run): boolean {
     const stop = this.#stops.size > 0 ? this.#stops.get(stopKeyOf(run)) : undefined
     if (stop === undefined || stop.code !== this.programs.get(run.store)?.queries) return false
     return this.#host.clock.now() - stop.atMs < MEMORY_MS
   }
 
-  /** The runs of a query of `each` on single records that may have been stopped or interrupted. */
+  /**
+   * Returns the known runs of an `each` query on individual records. These are the runs that were
+   * stopped, and the runs that other hosts have reported, which may have been interrupted.
+   */
   recordRunsOf({ id, store }: Run): Run[] {
     const runs = [...this.#stops.values()].map(({ run }) => run).concat([...this.#remote.values()])
     return runs.filter((run) => run.key !== undefined && run.id === id && run.store === store)
   }
 
-  /** Keeps the group, request and response of a slow query for the retries of its call. */
+  /**
+   * Keeps the response of a slow query, so that a retry of the call need not run the query again.
+   * `lines` holds the group, the request and the response.
+   */
   keep(lines: readonly string[]): void {
     if (this.#kept.push(lines) > KEPT_MAX) this.#kept.shift()
   }
@@ -167,18 +209,28 @@ export class SlowFunctions {
     return this.#kept.find((lines) => lines[1] === query && lines[0] === group)?.[2]
   }
 
-  /** How much longer a host that has just started must wait to receive the notice of a function that is blocking another host. */
+  /**
+   * Returns how long this host may still be unaware of slow functions on other hosts. A host that
+   * has just started has not received their notices yet.
+   */
   unawareForMs(): number {
     return Math.max(0, this.#startedMs + NOTICE_MS - this.#host.clock.now())
   }
 
-  /** Whether a function of this name has just blocked this host, so that a new leader may be starting the calls that waited. */
+  /**
+   * Whether a function of this name has just blocked this host. If so, a new leader may already be
+   * starting the calls that queued up here in the meantime.
+   */
   hasJustRun({ store, name }: Run): boolean {
     const isSame = this.#blocker?.name === name && this.#blocker.store === store
     return isSame && this.#host.clock.now() - this.blockedAtMs < NOTICE_MS
   }
 
-  /** Whether another host has run this call, or is blocked by a function of this name, which would probably block this host too. */
+  /**
+   * Whether this host must postpone a function. That is the case if another host has recently
+   * reported the same query call. It is also the case if a function of the same name is blocking
+   * another host, because the function would probably block this host too.
+   */
   mustWait({ kind, store, group, name, call }: Run): boolean {
     const isSame = (run: RemoteRun): boolean =>
       run.kind === kind && run.store === store && run.name === name && run.state === 'running'
@@ -189,7 +241,10 @@ export class SlowFunctions {
     return !!this.#find((run, silentMs) => holds(run) && silentMs < SILENCE_MS)
   }
 
-  /** The function on another host whose work would be lost if the group left this revision. */
+  /**
+   * Returns the slow function on another host whose work would be lost if the group's state changed
+   * from `revision`.
+   */
   holderOf(group: GroupId, revision: LogIndex): RemoteRun | undefined {
     const waitMs = { running: SILENCE_MS, returned: GRACE_MS, stopped: 0 }
     const needs = (run: Run): boolean =>
@@ -197,7 +252,10 @@ export class SlowFunctions {
     return this.#find((run, silentMs) => needs(run) && silentMs < waitMs[run.state])
   }
 
-  /** A function whose host has failed while it was blocked. */
+  /**
+   * Returns a run that `matches` accepts and that was interrupted: it was blocking its host, and
+   * that host has since stopped sending notices.
+   */
   interrupted(matches: (run: Run) => boolean): Run | undefined {
     const isBlocking = (run: RemoteRun): boolean => run.state === 'running' && run.ms >= BLOCKING_MS
     return this.#find((run, silentMs) => isBlocking(run) && silentMs >= SILENCE_MS && matches(run))
@@ -206,7 +264,8 @@ export class SlowFunctions {
   #find(matches: (run: RemoteRun, silentMs: number) => boolean): RemoteRun | undefined {
     for (const [key, run] of this.#remote) {
       const nowMs = this.#host.clock.now()
-      // This host hears nothing while it is blocked itself.
+      // This host receives no notices while it is blocked itself. If the other host still counted
+      // as alive when the blocking began, measure its silence from the end of the blocking.
       const sinceMs =
         this.#blockedFromMs - run.heardAtMs < SILENCE_MS ? this.blockedAtMs : -Infinity
       const silentMs = nowMs - Math.max(run.heardAtMs, sinceMs)
@@ -216,15 +275,19 @@ export class SlowFunctions {
     return undefined
   }
 
-  /** Treats a function that was running when this host's previous process ended like the function of a failed peer. */
+  /**
+   * Reads the last notice that this host stored before it restarted. If a command was running when
+   * the process ended, the notice is treated as if it came from a failed peer.
+   */
   #recall(notice: string | undefined): void {
     try {
       const { label, state } = JSON.parse(notice ?? '{}') as Partial<WorkNotice>
-      // Only a command's notice becomes obsolete when the revision changes. Any other notice would count again at every start.
+      // Use only the notice of a command, which becomes obsolete once the state changes. The notice
+      // of a query or migration would count as a new interruption at every restart.
       if (notice !== undefined && state === 'running' && label?.startsWith('command\0'))
         this.#receive(this.#host.id, notice, SILENCE_MS)
     } catch {
-      // The crash has left an incomplete notice.
+      // The process crashed while it was writing the notice. Ignore the incomplete notice.
     }
   }
 
@@ -249,12 +312,18 @@ export class SlowFunctions {
   }
 }
 
-/** Stops of queries and migrations apply to the whole store. Otherwise an endless function would block a host once per shard. */
+/**
+ * Returns the key of a run in `#stops`. A stopped query or migration is remembered for the whole
+ * store, so that an endless function does not block a host once for every shard.
+ */
 function stopKeyOf({ kind, store, group, id, key }: Run): string {
   return `${kind}/${kind === 'command' ? group : store}/${id}${key === undefined ? '' : `\0${key}`}`
 }
 
-/** Encodes a run for its notices. Every call needs a label, and JSON would take several times as long. */
+/**
+ * Encodes a run as the label that its notices carry. Every call needs a label, so this avoids JSON,
+ * which is several times slower.
+ */
 function labelOf({ kind, revision, group, store, id, call, name, key }: Run): string {
   const label = `${kind}\0${revision}\0${group}\0${store}\0${id}\0${call}\0${name}`
   return key === undefined ? label : `${label}\0${key}`

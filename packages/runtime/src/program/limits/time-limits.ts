@@ -1,17 +1,21 @@
-// The time limits of the application's functions (ADR 100), and the errors of a function that has not finished.
+// The time limits of the application's functions (ADR 100), and the errors for a function that was
+// stopped at its limit or interrupted by a host failure.
 import { QuorateError, crc32c, isQuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
 import { bytesOf } from '../calls/messages.ts'
 
 const LIMIT_MS_MIN = 250
-/** How long a host may take to reconnect and report after a slow function, before the other hosts consider it failed. */
+/**
+ * How long the other hosts wait for a host to reconnect and log its result after a slow function
+ * has ended.
+ */
 export const GRACE_MS = 15_000
 const DEFAULTS = { functionTimeoutMs: 90_000, migrationTimeoutMs: 3_600_000 }
 
-/** The limits of a program. With `Infinity`, its functions are never stopped. */
+/** The time limits of a program's functions. A limit of `Infinity` never stops a function. */
 export type TimeLimits = Readonly<Record<'functionTimeoutMs' | 'migrationTimeoutMs', number>>
-/** The limits as the application gives them. */
+/** The time limits as options of a definition, before defaults are applied. */
 export type TimeLimitOptions = { readonly [Name in keyof TimeLimits]?: number | undefined }
 
 /** @throws QuorateError `INVALID_OPTIONS` */
@@ -27,8 +31,9 @@ export function timeLimitsOf(options: TimeLimitOptions): TimeLimits {
 }
 
 /**
- * The option that limits the migration of one record: the lower of the two. One record must not block its shard for the hour
- * that the migration of a whole state may take.
+ * Returns the name of the option that limits the migration of one record, which is the option with
+ * the lower value. `migrationTimeoutMs` defaults to an hour for migrating a whole state, and a
+ * single record must not block its shard for that long.
  */
 export function recordLimitOf({
   functionTimeoutMs,
@@ -37,14 +42,20 @@ export function recordLimitOf({
   return migrationTimeoutMs < functionTimeoutMs ? 'migrationTimeoutMs' : 'functionTimeoutMs'
 }
 
-/** `Clock.runWithin`, if the clock has it and there is a limit. */
+/**
+ * Runs `work` under a time limit, and returns whether it has finished. If the clock has no
+ * `runWithin`, `work` runs without a limit.
+ */
 export function runWithin(clock: Clock, limitMs: number, work: () => void): boolean {
   if (clock.runWithin !== undefined && limitMs !== Infinity) return clock.runWithin(limitMs, work)
   work()
   return true
 }
 
-/** A short key for a string of any length. These keys are stored, so the format must not change. */
+/**
+ * Returns a short fingerprint of a string: its length and checksum. Fingerprints are stored in the
+ * replicated state, so the format must not change.
+ */
 export function keyOf(text: string): string {
   return `${text.length}-${crc32c(bytesOf(text))}`
 }
@@ -64,8 +75,8 @@ export function isStop(error: unknown): boolean {
 }
 
 /**
- * The error for a function whose host has failed. It is unknown whether the function would have finished, or even caused the
- * failure.
+ * Returns the error for a slow function whose host failed while running it. It is unknown whether
+ * the function would have finished, and whether it caused the failure.
  */
 export function interruptedError(what: string): QuorateError {
   const message = `${what} was slow, and its host failed while running it; it has changed nothing, and gets no further attempt in case it is endless`

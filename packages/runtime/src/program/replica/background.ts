@@ -1,15 +1,22 @@
-// Runs a job when it is due, and never twice at once. An idle job has no timer.
+// Runs a background job whenever it is due. Two runs of a job never overlap, and a job that has no
+// work sets no timer.
 import type { Clock, Timer } from '@quorate/core'
 import { setSharedTimer } from '../../time/turns.ts'
 
-/** The longest wait between checks. A job's due time may change without notice, for example when clocks are corrected. */
+/**
+ * The longest wait before a job's due time is checked again. The due time can change without a call
+ * of `update`, for example when a clock is corrected.
+ */
 const WAIT_MS_MAX = 5_000
 
 /** What a {@link BackgroundJob} does. */
 export interface BackgroundWork {
-  /** How long until there is work; `Infinity` without any. */
+  /** Returns the milliseconds until the work is due, or `Infinity` if there is no work. */
   dueInMs(): number
-  /** Resolves with the shortest pause before the next run, in milliseconds. It must not reject. */
+  /**
+   * Does the work, and resolves with the minimum pause before the next run, in milliseconds. It
+   * must not reject.
+   */
   run(): Promise<number>
 }
 
@@ -26,7 +33,7 @@ export class BackgroundJob {
     this.#work = work
   }
 
-  /** Call it whenever the job may have become due earlier. */
+  /** Sets the timer for the next run. Call this whenever the due time may have moved earlier. */
   update(): void {
     const dueInMs = this.#state === 'idle' ? this.#work.dueInMs() : Infinity
     if (dueInMs === Infinity) return

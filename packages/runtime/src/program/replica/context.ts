@@ -1,56 +1,72 @@
-// What the parts of a running program share, and what they need from the store or group around them.
+// The context that all components of a program's replica share. A program is the application's
+// commands, queries and initial state.
 import type { CallOptions, LogFields, NodeId, Random, Replica } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import type { ProgramMachine } from '../state/machine.ts'
 import type { Run, SlowFunctions } from '../limits/slow-functions.ts'
 
-/** The surroundings of one replica of a program. */
+/** The settings and callbacks that the owner of a program's replica provides. */
 export interface ProgramEnvironment {
   readonly host: Host
   /** Names the group in errors, such as `shard 3 of store "seats"`. */
   readonly name: string
   /** The store that the group is a shard of. */
   readonly store?: string
-  /** Names the group in the log. */
+  /** The fields that identify the group in log messages. */
   readonly logFields: LogFields
-  /** Whether a group that replays commands switches to effects only when `replicate` calls it. */
+  /**
+   * Disables the background upgrade of a group that replays commands as release 0.2.0 did. The
+   * group then switches to replicating effects only when `replicate` sends it a request.
+   */
   readonly keepsReplaying?: boolean
-  /** The tasks that this host implements. */
+  /** The names of the tasks that this host implements. */
   readonly tasks?: readonly string[] | undefined
   /** Sends a request once to `ProgramReplica.answer` on another host. */
   ask(to: NodeId, request: Uint8Array, options: CallOptions): Promise<Uint8Array>
-  /** The ASCII prefix that the state machines that wrap the program's machine expect at the start of each log entry. */
+  /**
+   * An ASCII prefix for each proposed log entry. It is needed if the program's state machine is
+   * wrapped in another state machine that expects the prefix.
+   */
   readonly entryPrefix?: string
   /** The hosts that may become members of the group. */
   candidates?(): readonly NodeId[]
   /** The time for timers, in milliseconds since 1970; `undefined` while it is unknown. */
   timeMs?(): number | undefined
   /**
-   * Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs.
-   * A time limit can stop this function at any point, so it must defer any request to a microtask.
+   * Throws if the quota has no space for `bytes` more. `bytes` is the data that the current batch
+   * adds, or the size of the copy that a migration needs.
+   *
+   * A time limit can stop this function at any point. If it needs to send a request to another
+   * host, it must therefore do so in a microtask.
    */
   checkGrowth?(bytes: number, isLimitedUser?: boolean): void
-  /** Like `checkGrowth` for a timer or the outcome command of a task, which may exceed the quota a little so that a backlog drains. */
+  /**
+   * Like `checkGrowth`, for the command of a timer or the command that receives a task's outcome.
+   * These commands may exceed the quota slightly, so that waiting work can finish on a full host.
+   */
   checkOutcomeGrowth?(bytes: number): void
-  /** Whether all hosts support `KeptWork` and `Overdraft`. */
+  /**
+   * Whether all hosts can keep a failed timer or task for a retry (`KeptWork`), and can store a
+   * task's result beyond the quota (`Overdraft`).
+   */
   keepsWork?(): boolean
-  /** The part of the quota that the failures of this shard may take. */
+  /** The maximum number of bytes that this shard may use to keep failed timers and tasks. */
   failureBytesMax?(): number
-  /** How many failures this shard may keep. */
+  /** The maximum number of failed timers and tasks that this shard may keep. */
   failuresMax?(): number
-  /** How many shards of the store this host is a voter of. */
+  /** The number of the store's shards in which this host is a voter. */
   localShards?(): number
   /** Called when a function has run on this host and its result is final. */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
 }
 
-/** A replica of a program. */
+/** The environment of a program's replica, together with the replica and its state machine. */
 export interface ProgramContext extends ProgramEnvironment {
   readonly machine: ProgramMachine
   readonly replica: Replica
   readonly slow: SlowFunctions
   readonly random: Random
   isLeader(): boolean
-  /** Describes a function that is about to run on the current state. */
+  /** Describes a function that is about to run on the current state, for `SlowFunctions`. */
   runOf(kind: Run['kind'], name: string, id: string, call?: string): Run
 }

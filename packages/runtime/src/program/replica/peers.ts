@@ -1,4 +1,5 @@
-// The requests between the replicas of a program, and the survey of which version each member runs.
+// Requests between the replicas of a program. This includes the survey, which asks all members of
+// the group which version of the program they run.
 import { ByteWriter, QuorateError, abortError, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
@@ -10,7 +11,10 @@ import type { ProgramContext } from './context.ts'
 import { parse } from '../calls/messages.ts'
 
 const SURVEY: CallOptions = { timeoutMs: 1_000 }
-/** Failures of another replica, after which a request has not run and a third replica may serve it. */
+/**
+ * The error codes which mean that the contacted replica has not run the request, and that another
+ * replica may be able to serve it.
+ */
 const REPLICA_FAILURES: ReadonlySet<string> = new Set([
   'CLOSED',
   'NOT_LEADER',
@@ -19,7 +23,10 @@ const REPLICA_FAILURES: ReadonlySet<string> = new Set([
   'STORAGE_FAILED',
 ])
 
-/** The first byte of a request. `submit` goes to the leader, which sends `execute` to the host that runs commands. */
+/**
+ * The request types, which are sent as the first byte. Commands go to the leader as `submit`. If
+ * the leader cannot run them itself, it forwards them to another host as `execute`.
+ */
 export const PEER_REQUESTS = {
   report: 0,
   submit: 1,
@@ -29,16 +36,19 @@ export const PEER_REQUESTS = {
   each: 5,
 } as const
 
-/** What a member says about its program. */
+/** A member's response to the survey. */
 export interface Report {
   readonly version: number
-  /** The tasks that it implements. */
+  /** The names of the tasks that the member implements. */
   readonly tasks?: readonly string[] | undefined
-  /** Whether its host is still replaying logs. */
+  /** Whether the member's host is still catching up with its logs, as after a restart. */
   readonly isBehind?: boolean | undefined
-  /** The version that the member counts as while its trial migration has not passed. */
+  /**
+   * Set while the member's trial, a test of the migration on copies of its records, has not passed.
+   * When the group decides whether to migrate, the member counts as running this version.
+   */
   readonly heldAt?: number | undefined
-  /** Why its migration has failed. */
+  /** The error of the member's migration, if the migration has failed. */
   readonly failure?: string | undefined
 }
 
@@ -67,7 +77,10 @@ export async function askPeer(
   }
 }
 
-/** Like {@link askPeer} for work on this host's replica, which gets no signal and may exceed its timeout. */
+/**
+ * Runs `work` on this host, with the timeout and error behavior of {@link askPeer}. `work` gets no
+ * abort signal and may overrun its timeout, so a timeout or abort rejects with `OUTCOME_UNKNOWN`.
+ */
 export function askHere<T>(
   { id, clock }: Pick<Host, 'id' | 'clock'>,
   options: CallOptions,
@@ -96,9 +109,10 @@ function failureOn(host: NodeId, error: unknown): QuorateError {
 }
 
 /**
- * Asks all members, this host included.
+ * Asks all members of the group, including this host, for their reports.
  *
- * @param isEnough - ends the survey with the first report that it accepts, so that a slow member does not delay it
+ * @param isEnough - if this returns true for a report, the survey ends at once with only that
+ * report, so that a slow member does not delay it
  */
 export async function surveyMembers(
   context: ProgramContext,
@@ -120,7 +134,10 @@ export async function surveyMembers(
   })
 }
 
-/** The highest version that a majority of the voters has reached. Voters that have not responded count as running `assumed`. */
+/**
+ * Returns the highest version that a majority of the voters has reached. A voter that has not
+ * responded counts as running the version `assumed`.
+ */
 export function majorityVersion(
   { replica }: ProgramContext,
   survey: Survey,
@@ -132,7 +149,10 @@ export function majorityVersion(
   return versions.sort((a, b) => b - a)[versions.length >> 1] ?? 0
 }
 
-/** The highest version that a state may switch to: a majority of the voters runs it, and has passed its trial. */
+/**
+ * Returns the highest version that the state may be migrated to. A majority of the voters must run
+ * that version or a later version, and must have passed their trial migrations.
+ */
 export function approvedVersion(context: ProgramContext, survey: Survey): number {
   const approved = [...survey].map(
     ([id, { heldAt, version }]) => [id, { version: heldAt ?? version }] as const,
@@ -141,8 +161,9 @@ export function approvedVersion(context: ProgramContext, survey: Survey): number
 }
 
 /**
- * The error for a state whose version no member can run. It is not retryable if waiting for a member or a migration cannot
- * help.
+ * Returns the error to throw when no member runs the version of the state. The error is the
+ * retryable `UNAVAILABLE` if waiting for a member or a migration may help, and otherwise
+ * `NOT_SUPPORTED`.
  */
 export function noHostError(
   context: ProgramContext,
@@ -151,7 +172,8 @@ export function noHostError(
 ): QuorateError {
   const reports = [...survey.values()]
   const [failed] = [...survey].find(([, report]) => report.failure !== undefined) ?? []
-  // The cause may quote the state, which the caller may not be allowed to read.
+  // Leave out the migration's own error message. It may quote the state, which the caller may not
+  // be allowed to read.
   const failure =
     failed &&
     `records can be corrected only once you roll a host back: its migration has failed, and the log of host ${failed} has the cause`

@@ -1,10 +1,12 @@
-// One replica of a program. It passes commands and queries to a host that runs the version of the
-// state, and starts timers, migrations and the upgrade from release 0.2.0 when they are due.
+// One replica of a program (the application's commands, queries and initial state). It routes
+// commands and queries to a host whose program has the same version as the state. It also runs the
+// background work: timers, migrations and the upgrade from release 0.2.0.
 //
-// Commands go through the leader, so that a group normally has one executor. If the leader's
-// program has another version than the state, as during a deployment, the leader forwards them to a
-// member with that version, its delegate. An outdated route cannot apply a command twice, because
-// replicas check each batch against the revision; see `machine.ts`.
+// Commands go through the leader, so that normally only one host of a group runs them. During a
+// deployment, the leader's program can have another version than the state. The leader then
+// forwards commands to a member that has the right version, called the delegate. Sending a command
+// to the wrong host cannot apply it twice, because replicas ignore effects that were computed from
+// an outdated state; see `machine.ts`.
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, isMember } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../../compat/releases.ts'
@@ -40,16 +42,19 @@ import { logFailure } from '../calls/stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
 import { includingProvisional } from '../../replica/leadership-listener.ts'
 
-/** How often background work that waits for other hosts is tried. */
+/** The pause before a background job is tried again, if it has failed or changed nothing. */
 const POLL_MS = 500
 /** A follower suspects that its leader has failed once a timer is overdue by this long. */
 const OVERDUE_MS = 1_000
 const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
-/** Most queries of a page that are sent to a delegate. */
+/** The maximum number of queries that one `queryMany` call forwards to the delegate. */
 const DELEGATED_MAX = 16
 
 export interface SubmitOptions extends CallOptions {
-  /** The requests, if a gateway has already parsed them. The executor takes ownership of the array. */
+  /**
+   * The parsed requests, if the caller has already parsed them. The replica takes ownership of the
+   * array, and may change it.
+   */
   readonly parsed?: object[] | undefined
 }
 
@@ -108,7 +113,8 @@ export class ProgramReplica {
       ),
     ]
     machine.timeMs = () => environment.timeMs?.() ?? host.clock.wallNow()
-    // A query runs under a time limit, which must not stop the logger halfway.
+    // Log from a microtask. This callback can run under a query's time limit, which must not stop
+    // the logger in the middle of a write.
     machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
     machine.random = random.fork('tasks')
     machine.onChange = () => {
@@ -124,7 +130,9 @@ export class ProgramReplica {
     follow(replica.consensus())
   }
 
-  /** This host's version of the program, and why its migration has failed. */
+  /**
+   * This host's response to a survey: its program's version, its tasks and its migration status.
+   */
   get report(): Report {
     const { failure, heldAt } = this.#migrator
     const { host, tasks } = this.#context
@@ -132,7 +140,10 @@ export class ProgramReplica {
     return { version: this.machine.program.version, failure, heldAt, tasks, isBehind }
   }
 
-  /** Whether the migration that this host's start has made possible is still to come. */
+  /**
+   * Whether this host is still waiting for the state to be migrated to its program's version. A
+   * rolling restart must not continue with the next host until this is false.
+   */
   get awaitsMigration(): boolean {
     return this.#migrator.isAwaited
   }
@@ -147,18 +158,24 @@ export class ProgramReplica {
     return this.#context.isLeader()
   }
 
-  /** The reports of the members that respond. */
+  /**
+   * Asks all members which version they run, and resolves with the reports of those that respond.
+   */
   survey(): Promise<Survey> {
     return surveyMembers(this.#context)
   }
 
-  /** A host that may still run release 0.2.0, which cannot apply effects. */
+  /**
+   * Resolves with a host that may still run release 0.2.0, if there is any. That release cannot
+   * apply the effects of commands, so the group must keep logging the commands themselves.
+   */
   blockingHost(): Promise<NodeId | undefined> {
     return blockingHost(this.#context)
   }
 
   /**
-   * Runs a message of `requestBatcher` on the leader. It may take longer than `timeoutMs`.
+   * Runs the requests of one client message, and resolves with a response line for each. This host
+   * must be the leader. The call may take longer than `timeoutMs`.
    *
    * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run; any other code if none has
    */
@@ -167,12 +184,16 @@ export class ProgramReplica {
     return await this.#submit(requests, options)
   }
 
-  /** Like {@link ProgramReplica.submit}, for an operator's write. A record can be larger than any command. */
+  /**
+   * Like {@link ProgramReplica.submit}, for an operator's request to write whole records. It skips
+   * the size check, because a record can be larger than any command.
+   */
   async writeRecords(request: WriteRequest, options: CallOptions): Promise<Uint8Array> {
     try {
       return messageOf(await this.#submit([JSON.stringify(request)], options))
     } finally {
-      // The sweep may have passed these keys already.
+      // If records of an older version were written, restart the background sweep that migrates
+      // records. The sweep may already have passed their keys.
       if (request.documents.some(({ version = Infinity }) => version < this.machine.version)) {
         this.#sweep.restart()
         for (const job of this.#jobs) job.update()
@@ -184,7 +205,8 @@ export class ProgramReplica {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
     if (machine.handover !== undefined) return this.#execute(requests, options)
-    // Drop the parsed requests if they may wait elsewhere, because only the executor's queue limits their memory.
+    // If the requests may not go straight to the local executor, drop their parsed form. Only the
+    // executor's queue limits the memory that parsed requests use.
     if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
@@ -193,18 +215,22 @@ export class ProgramReplica {
     return linesOf(await this.#askDelegate('execute', messageOf(requests), options))
   }
 
-  /** Like {@link ProgramReplica.submit} on any replica, and within `timeoutMs`. */
+  /**
+   * Like {@link ProgramReplica.submit}, but it can be called on any replica, and settles within
+   * `timeoutMs`.
+   */
   async submitToLeader(
     requests: readonly string[],
     options: CallOptions,
   ): Promise<readonly string[]> {
     const { host, machine, replica } = this.#context
-    // On a closed or failed replica, the barrier throws the error that explains why.
+    // If the replica is closed or has failed, call `readBarrier` only to throw the right error.
     if (replica.status !== 'open') await replica.readBarrier('local')
     const leader = this.#leader
     if (leader === undefined) throw this.#notLeader()
     if (leader === host.id) return askHere(host, options, (within) => this.submit(requests, within))
-    // A leader of release 0.2.0 has no executor, but accepts forwarded proposals.
+    // A leader of release 0.2.0 cannot handle `submit`, but accepts forwarded proposals. Propose
+    // the requests themselves, so that every replica runs them.
     if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
       return this.#replay(requests, options)
     try {
@@ -213,14 +239,19 @@ export class ProgramReplica {
       this.#wakeGroup()
       if (!lacksService(error)) throw error
     }
-    // The leader only applies entries: it is a `commandMachine` of release 0.3.0, or one inside another state machine.
+    // The leader does not handle `submit`, so run the requests from this host. This happens if the
+    // leader is a `commandMachine` of release 0.3.0, or a `commandMachine` that is wrapped in
+    // another state machine.
     this.#checkSize(requests)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
     return this.executeHere(requests, options)
   }
 
-  /** Runs requests on this host, whether or not it leads, within `timeoutMs`. The group must be able to apply effects. */
+  /**
+   * Runs requests on this host even if it is not the leader, and settles within `timeoutMs`. The
+   * caller must ensure that no member runs release 0.2.0, which cannot apply effects.
+   */
   executeHere(requests: readonly string[], options: CallOptions): Promise<readonly string[]> {
     return askHere(this.#context.host, options, (within) => this.#execute(requests, within))
   }
@@ -231,7 +262,10 @@ export class ProgramReplica {
     return response ?? decodeUtf8(await this.#askDelegate('query', encodeUtf8(query), options))
   }
 
-  /** Runs as many queries (one per line) as fit a page, and responds with a line for each query that has run. */
+  /**
+   * Runs the queries in `message`, one per line, and responds with a line for each query that has
+   * run. It stops early at a time or size limit, so there may be fewer responses than queries.
+   */
   async queryMany(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const queries = linesOf(message)
     await this.#context.replica.readBarrier('quorum', options)
@@ -246,12 +280,18 @@ export class ProgramReplica {
     return encodeUtf8(page.slice(1))
   }
 
-  /** Runs one query on as many records as fit a page, and responds with a line for each; see {@link Queries.runEach}. */
+  /**
+   * Runs one query on many records, up to a time or size limit, and responds with a line for each
+   * record; see {@link Queries.runEach}.
+   */
   async queryEach(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     return (await this.#eachHere(message, options)) ?? this.#askDelegate('each', message, options)
   }
 
-  /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
+  /**
+   * Calls `read` once the local state is as up to date as `mode` requires. Resolves with
+   * `undefined` if the state has another version than this host's program.
+   */
   async whenReadable<T>(
     mode: ReadMode,
     options: CallOptions,
@@ -333,8 +373,9 @@ export class ProgramReplica {
   }
 
   /**
-   * Whether requests must be logged for replay, because a host may still run release 0.2.0. If no
-   * host does, a group that has replayed commands first switches to effects.
+   * Whether the requests themselves must be logged for every replica to run (replay), because a
+   * host may still run release 0.2.0. If there is no such host and the group has used replay so
+   * far, this switches the group to replicating effects before it returns.
    */
   async #mustReplay(options: CallOptions): Promise<boolean> {
     const { machine } = this
@@ -365,10 +406,14 @@ export class ProgramReplica {
   }
 
   /**
-   * Finds a member that runs the version of the state. A version rises when the host that completes the majority starts, so
-   * that host is usually still replaying its logs, and commands wait neither for its report nor for its replica.
+   * Finds a member that runs the version of the state.
    *
-   * An unused group starts with the version of the majority, so that a minority can still be rolled back.
+   * The search prefers a member that has caught up with its logs, and ends at the first such
+   * report. The state's version rises just after a host has restarted with the new code. That host
+   * is usually still catching up, and commands should not wait for it.
+   *
+   * A group that has never been used has no version yet. It takes the version that a majority of
+   * its voters runs, so that a deployment to a minority of the hosts can still be rolled back.
    */
   async #findDelegate(): Promise<NodeId> {
     const sought = this.machine.version
@@ -377,7 +422,8 @@ export class ProgramReplica {
       ({ version, isBehind }) => version === sought && isBehind !== true,
     )
     await catchUp(this.#context, BACKGROUND)
-    // The survey may have ended early, with a member that runs the previous version.
+    // If the state's version has changed during the catch-up, search again. The survey may hold
+    // only one report, from a member that runs the previous version.
     if (sought > 0 && this.machine.version !== sought) return this.#findDelegate()
     const version = this.machine.version || approvedVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]
@@ -396,34 +442,41 @@ export class ProgramReplica {
     return new QuorateError('NOT_LEADER', `host ${host.id} ${problem} ${name}`, { details })
   }
 
-  /** A hibernating group notices the loss of its leader only when it gets a request. */
+  /**
+   * Starts a read barrier to wake the group. An idle group hibernates without heartbeats, and
+   * notices the loss of its leader only when it gets a request.
+   */
   #wakeGroup(): void {
     this.#context.replica.readBarrier('quorum', BACKGROUND).catch(ignore)
   }
 
   /**
-   * Only the leader fires timers. A follower tries once a timer is overdue: its `submit` fails, but
-   * wakes a hibernating group, which would otherwise not replace a dead leader.
+   * Returns the time until this host should start a batch for due timers or expired idempotency
+   * keys. Only the leader fires timers, but a follower also tries once a timer is overdue. The
+   * follower's `submit` fails, but wakes a hibernating group, which can then replace a dead leader.
    */
   #timerDueInMs(): number {
     const nextAt = Math.min(this.machine.timers.wakeAt, this.machine.callers.nextExpiry)
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
-    // Followers load due timers too. Otherwise timers that the leader has already fired would look overdue to them. The error
-    // can be ignored, because a failed load stops the replica.
+    // Followers also load due timers from disk. Without the load, a follower would not notice that
+    // the leader has already fired them, and would consider them overdue. The error can be ignored,
+    // because a failed load stops the replica.
     if (nextAt <= nowMs) this.machine.loadDue(nowMs).catch(ignore)
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }
 
   /**
-   * Every batch runs the timers that are due, so an empty message is enough. A timer needs no
-   * session: one batch both deletes it and holds its command's effects, so they are applied once.
+   * Fires the due timers. Submitting an empty list of requests is enough, because every batch runs
+   * the timers that are due. A timer needs no session to deduplicate it: the same batch deletes the
+   * timer and holds the effects of its command, so those effects are applied once.
    */
   async #fireTimers(): Promise<void> {
     const { ledger } = this.machine
     await this.submit([], BACKGROUND)
-    // The delegate may have been restarted with another version.
+    // If nothing has changed, the delegate may have been restarted with another version. Look for a
+    // delegate again next time.
     if (ledger === this.machine.ledger) this.#delegate = undefined
   }
 
@@ -435,7 +488,10 @@ export class ProgramReplica {
     })
   }
 
-  /** Creates a job that continues at once after a step that has changed the state, and otherwise pauses for `POLL_MS`. */
+  /**
+   * Creates a background job. If a step has changed the state, the next step may run at once.
+   * Otherwise the job pauses for `POLL_MS`.
+   */
   #job(dueInMs: () => number, step: () => Promise<void>): BackgroundJob {
     const { host, replica, logFields, machine } = this.#context
     return this.#whileServing({

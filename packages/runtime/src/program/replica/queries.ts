@@ -1,4 +1,6 @@
-// Runs queries on the local state, in pages, under the time limit.
+// Runs queries on the local state, under the time limit of the program's functions. Queries run in
+// pages. A page is a series of queries that run synchronously, until they reach a limit on their
+// total time or on the size of their responses.
 import { QuorateError, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { isContainer } from '../../json/values.ts'
@@ -22,23 +24,28 @@ import { askPeer } from './peers.ts'
 const PAGE_QUERIES_MAX = 512
 const PAGE_MS_MAX = 10
 /**
- * The time limit for one page of an `each` query. A command may have to wait for such a page in each of its event loop turns.
- * A lower value needs more requests.
+ * The time limit for one page of an `each` query, which runs on many records. The limit is low
+ * because a command takes several event loop turns, and a page can delay each of those turns. A
+ * lower value would need more requests.
  */
 const EACH_MS_MAX = 2
 /**
- * The response of a query that takes this long is shared with the peers. This must be less than the delay of the watchdog's
- * first notice, after which peers wait for the response.
+ * If a query takes this long, its response is sent to the other members. The value must be less
+ * than the time after which the watchdog thread reports a slow function to them, because they then
+ * wait for the response (see `slow-functions.ts`).
  */
 const SHARED_FROM_MS = 150
-/** A longer query is identified by its checksum. */
+/** A query's text serves as its id up to this length. A longer text is replaced by a checksum. */
 const ID_LENGTH_MAX = 256
 const FROM_HOST = ',"isFromHost":true}'
 const REFUSAL = 'equal calls fail for five minutes, even if the state changes'
 
 interface EachQuery extends Invocation {
   readonly lengthMax: number
-  /** The first key of the caller's page, in any shard. Hosts of 0.7.0 omit it. */
+  /**
+   * The first key that the caller has requested in this page, across all shards. Hosts of release
+   * 0.7.0 omit this field.
+   */
   readonly first?: string
 }
 
@@ -50,8 +57,8 @@ interface Waiting {
 }
 
 /**
- * Runs queries after the caller has passed a read barrier. Each method resolves with `undefined` if the state has another
- * version than the program.
+ * Runs queries after the caller has passed a read barrier. Each method resolves with `undefined` if
+ * the state has another version than the program.
  */
 export class Queries {
   readonly #context: ProgramContext
@@ -72,7 +79,10 @@ export class Queries {
     }
   }
 
-  /** Concurrent queries share a page, and with it one task of the watchdog. */
+  /**
+   * Runs one query. Concurrent queries are collected into one page, so that they share the cost of
+   * running under the watchdog.
+   */
   runOne(query: string, options: CallOptions): Promise<string | undefined> {
     const untilMs = this.#context.host.clock.now() + timeoutOf(options)
     return new Promise((resolve, reject) => {
@@ -81,7 +91,10 @@ export class Queries {
     })
   }
 
-  /** Resolves with the responses to the first queries: at least one, unless there are no queries. */
+  /**
+   * Runs one page from the start of `queries`, and resolves with the responses. There may be fewer
+   * responses than queries, but at least one query runs unless `queries` is empty.
+   */
   async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
     return this.#page(queries.length, options, (responses, begin) =>
       this.#fill(responses, queries, begin),
@@ -89,8 +102,9 @@ export class Queries {
   }
 
   /**
-   * Runs a query on the leading `keys`, a JSON array, and responds for at least one. The responses end after an error, or
-   * after the query's `lengthMax` characters.
+   * Runs a query on the records of `keys`, which is a JSON array, and resolves with their responses
+   * in order. It responds for at least one key. It stops after an error, after `EACH_MS_MAX`, or
+   * once the responses exceed the query's `lengthMax` characters.
    */
   async runEach(query: string, keys: string, options: CallOptions): Promise<string[] | undefined> {
     const { host, replica, slow } = this.#context
@@ -100,7 +114,8 @@ export class Queries {
     const request = query + keys
     const page = await this.#page(1, options, (responses, begin) => {
       const run = this.#runOf(invocation, JSON.stringify([name, args, user, each]))
-      // A host of release 0.7.0 reports a stopped query without the record's key, so check the query as a whole too.
+      // Check whether the query as a whole was stopped, in addition to the later check of each
+      // record. A host of release 0.7.0 reports a stopped query without the record's key.
       const refusal = this.#refusalOf(run)
       if (refusal !== undefined) throw refusal
       const joined =
@@ -123,14 +138,14 @@ export class Queries {
     const parsed = (): EachQuery => JSON.parse(query) as EachQuery
     const { name, args, user, isFromHost, each, lengthMax, first } = parsed()
     const refusalAt = this.#refusalsOfEach(run, first)
-    // The query may change its arguments, and the next record must not see that.
+    // The query may change arguments that are objects, so parse them again for each record.
     const hasObjects = Object.values(args).some(isContainer)
     const responses: string[] = []
     const draft = machine.readOnlyDraft()
     let length = 0
     for (const key of JSON.parse(keys) as string[]) {
       const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
-      // V8 takes 2 µs longer if `key` follows the spread.
+      // Keep `key` before the spread. V8 takes 2 µs longer to build the object in the other order.
       begin({ key, ...run })
       const response = refusalAt(key) ?? machine.answer(own as Invocation, draft)
       responses.push(response)
@@ -141,9 +156,14 @@ export class Queries {
   }
 
   /**
-   * Returns the error response for a record on which the query has not finished, and for the later records of its page.
-   * Otherwise a query that is endless for many records would block a host for each shard. The caller gets only an error
-   * of the record `first`, since any other error ends the page before its record.
+   * Returns a function that gives the error response for a key on which the query must not run.
+   *
+   * A key is refused if the query was stopped or interrupted on its record. The later keys of the
+   * caller's page are refused too, in every shard. Otherwise a query that never ends on many
+   * records would block a host once for each shard.
+   *
+   * The application never sees the errors of those later keys. The caller ends its page before the
+   * first key that has an error, and reports the error only if that key is `first`.
    */
   #refusalsOfEach(run: Run, first: string | undefined): (key: string) => string | undefined {
     const refused = this.#context.slow.recordRunsOf(run).flatMap((record) => {
@@ -161,12 +181,13 @@ export class Queries {
   ): Promise<string[] | undefined> {
     const { machine, slow } = this.#context
     const responses: string[] = []
-    // If the time limit stops a query, the next iteration finds it among the stopped functions and fails it without running it.
+    // If the time limit stops the page's first query, there are no responses and the loop repeats.
+    // The query is then known as stopped, and fails without running.
     do {
       if (!this.#isReadable && !(await this.whenReadable(options, () => true))) return undefined
       await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
         responses.length = 0
-        // The state may become unreadable before the watchdog starts the page.
+        // Check again, because this callback runs later and the state may have become unreadable.
         if (this.#isReadable) fill(responses, begin)
       })
     } while (responses.length === 0 && count > 0)
@@ -229,15 +250,23 @@ export class Queries {
     return this.#invoke(run, query, begin, () => machine.answer(invocation))
   }
 
-  /** @param text - a string that is the same for equal calls */
+  /**
+   * Describes a query for the tracking of slow functions.
+   *
+   * @param text - a string that is the same for all calls with the same query and arguments
+   */
   #runOf({ name, call }: Invocation, text: string): Run {
     const { machine, runOf } = this.#context
-    // The id includes the time limit, so that a release with a higher limit may run a stopped query again.
+    // The id includes the time limit, so that a stopped query can run again once the application is
+    // deployed with a higher limit.
     const id = `${machine.program.limits.functionTimeoutMs}/${text.length > ID_LENGTH_MAX ? keyOf(text) : text}`
     return runOf('query', name, id, call)
   }
 
-  /** Why a query must not run again. */
+  /**
+   * Returns the error for a query that must not run, because it was recently stopped at its time
+   * limit or its host failed while running it. Returns `undefined` for any other query.
+   */
   #refusalOf(run: Run): QuorateError | undefined {
     const { machine, slow } = this.#context
     const what = `the query "${run.name}"`
@@ -250,7 +279,11 @@ export class Queries {
     return slow.interrupted(isEqual) && interruptedError(what)
   }
 
-  /** @param request - the key under which a retry finds the kept response of a slow query */
+  /**
+   * Runs a query by calling `answer`, unless the query must wait because of a slow function.
+   *
+   * @param request - the key under which the response is kept for retries if the query is slow
+   */
   #invoke(run: Run, request: string, begin: Begin, answer: () => string): string {
     const { host, replica, slow } = this.#context
     if (slow.mustWait(run)) return POSTPONED
@@ -264,8 +297,9 @@ export class Queries {
   }
 
   /**
-   * Sends the response of a slow query to all members, because its retry can reach any of them. The state was read during the
-   * same call, so the response stays linearizable.
+   * Keeps the response of a slow query and sends it to all other members, because the client's
+   * retry can reach any of them. Only a retry of the same call gets this response. The state was
+   * read during that call, so the query stays linearizable.
    */
   #share(lines: readonly string[]): void {
     const { host, slow } = this.#context
@@ -274,7 +308,8 @@ export class Queries {
       void retry(host.clock, 'sharing a response', {}, (left) =>
         askPeer(this.#context, peer, 'keep', encodeUtf8(lines.join('\n')), left),
       ).catch(ignore)
-    // The time limit must not stop the transport halfway.
+    // Send from a microtask. This code runs under the query's time limit, which must not stop the
+    // transport in the middle of a send.
     queueMicrotask(() => this.#peers().forEach(send))
   }
 

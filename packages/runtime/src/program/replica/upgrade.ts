@@ -1,4 +1,6 @@
-// Takes a group from the replay of commands, as in release 0.2.0, to the replication of effects.
+// Upgrades a group from the replication scheme of release 0.2.0. That release logs the commands
+// themselves, and every replica runs them (replay). After the switch, one host runs each command
+// and logs only its effects.
 import { QuorateError, decodeUtf8, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { SnapshotPolicy } from '../../api/host.ts'
@@ -11,8 +13,9 @@ import type { ProgramMachine } from '../state/machine.ts'
 import { catchUp, declare } from '../batches/proposer.ts'
 
 /**
- * A host that keeps the group from switching. An unused group does not wait for silent hosts: otherwise one stopped host
- * would make a new cluster replay commands.
+ * Resolves with a host that prevents the switch to effects, if there is any. A host of release
+ * 0.2.0 always prevents it. A host that does not respond prevents it only if the group has already
+ * replayed commands, so that one stopped host does not force a new cluster to use replay.
  */
 export async function blockingHost(context: ProgramContext): Promise<NodeId | undefined> {
   const { host, replica, machine, candidates } = context
@@ -29,14 +32,19 @@ export function needsUpgrade({ ledger, version, replayedUntil }: ProgramMachine)
   return ledger === undefined ? version > 0 : replayedUntil !== undefined
 }
 
-/** Switches the group when all hosts can follow. Each replica then drops the commands from its log. */
+/**
+ * Performs the next step of the upgrade. The first step switches the group to effects, once all
+ * hosts support that. In the second step, each replica takes a snapshot, which removes the replayed
+ * commands from its log.
+ */
 export async function upgradeStep(context: ProgramContext): Promise<void> {
   const { machine, replica } = context
   const { replayedUntil } = machine
   if (machine.ledger !== undefined) {
     if (replayedUntil === undefined || (await replica.takeSnapshot()) < replayedUntil) return
     machine.replayedUntil = undefined
-    // Release 0.2.0 did not record `initial`. Missing fields are only reported, since commands may have deleted them on purpose.
+    // Release 0.2.0 did not record `initial`, so it is unknown whether a missing field is new or
+    // was deleted by a command. Report such fields instead of adding them.
     const fields = newFields(machine.state, machine.ledger?.initial).map(([path, key]) =>
       [...path, key].join('.'),
     )
@@ -52,8 +60,8 @@ export async function upgradeStep(context: ProgramContext): Promise<void> {
 }
 
 /**
- * A snapshot policy that keeps no log entries from before the switch, because a new replica might replay them with different
- * code.
+ * Returns a snapshot policy that keeps no log entries from before the switch to effects. A new
+ * replica would replay such entries, possibly with different code and different results.
  */
 export function snapshotPolicyOf(
   machine: ProgramMachine,

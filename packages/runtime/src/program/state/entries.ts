@@ -1,5 +1,9 @@
-// The log entries of a group that replicates effects (ADR 76): a header of JSON and, after a newline, a page of text.
-// The pages of a batch join to lines, and each line is a JSON array of steps.
+// The format of a program's log entries. One host runs a batch of commands and writes their effects
+// to the log, and all replicas apply those effects (ADR 76).
+//
+// The effects are encoded as lines of text. Each line is a JSON array of steps, and each step is
+// one effect. The text is split into pages that each fit into one log entry. An entry consists of a
+// JSON header, optionally followed by a newline and a page.
 import { decodeUtf8 } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
@@ -18,23 +22,32 @@ export type Step =
   | readonly [type: 'row', table: Table, id: string, row: Row]
   | readonly [type: 'version', version: number, initial: object]
 
-/** Starts the replication of effects, and later adds the new fields of `initial` to the state. */
+/**
+ * Declares a program's version and initial state. The first declaration starts the replication of
+ * effects. A later declaration adds the fields that are new in `initial` to the state.
+ */
 export interface Declaration {
   /**
-   * A store with records has its own entry type. A replica of release 0.3.0 does not know that type and stops, instead of
-   * misreading the records as one shared state.
+   * A store with `perKey` uses the type `declareRecords`. A replica of release 0.3.0 stops at that
+   * unknown type, instead of misreading the records as one shared state.
    */
   readonly type: 'declare' | 'declareRecords'
   readonly version: number
   readonly initial: object
 }
 
-/** Raises the version of a shard with records. No record changes, so it needs no claim, and commands never pause. */
+/**
+ * Raises the version of a shard of a store with `perKey`. The records are migrated later, one by
+ * one, so commands do not have to pause.
+ */
 export interface Raise extends Omit<Declaration, 'type'> {
   readonly type: 'raise'
 }
 
-/** Asks the other hosts to run no commands while one host migrates. It replaces only the claim that was made at `base`. */
+/**
+ * Asks the other hosts to run no commands while `host` migrates the state. If the shard already has
+ * a claim, this entry replaces it only if `base` is the log index of that claim.
+ */
 export interface Claim {
   readonly type: 'claim'
   readonly host: NodeId
@@ -43,34 +56,54 @@ export interface Claim {
   readonly base: LogIndex
 }
 
-/** A page of a batch. The last page applies the batch, if the state still has the revision `base`. */
+/**
+ * The header of one page of a batch. The last page applies the whole batch, provided that the
+ * state's revision (the log index of its last change) still equals `base`.
+ */
 export interface Page {
   readonly type: 'page'
   readonly base: LogIndex
-  /** Identifies a batch of several pages. */
+  /** The id that all pages of a batch share. It is absent if the batch has only one page. */
   readonly upload?: string | undefined
   /** The number of pages before this one. Default 0. */
   readonly page?: number | undefined
+  /** Set on every page except the last. */
   readonly more?: true | undefined
 }
 
-/** The entries of a reshard; see `handover.ts`. Each is safe to repeat. */
+/**
+ * The entries that move records from old shards to new shards during a reshard; see `handover.ts`.
+ * Applying an entry twice is safe.
+ */
 export type HandoverEntry =
-  /** Empties a new shard for another attempt, and refuses the pieces of all earlier attempts. */
+  /**
+   * Starts an attempt to copy records into a new shard. The shard deletes its records, and from
+   * then on accepts only the `install` entries that have this `token`.
+   */
   | {
       readonly type: 'receive'
       readonly token: string
-      /** Set if the attempt continues an earlier copy, or if after a forced recovery the records may exist only here. */
+      /**
+       * Tells the shard to keep its records. It is set if the attempt continues an earlier copy, or
+       * if the shard may hold the only copy of the records after a forced recovery.
+       */
       readonly keepsRecords?: true | undefined
     }
-  /** Carries the next piece of the lines of steps that fill a new shard. Pieces are numbered from 1. */
+  /**
+   * Carries the next piece of the text that fills a new shard. The text consists of lines of steps,
+   * like the text of a batch. Pieces are numbered from 1.
+   */
   | { readonly type: 'install'; readonly token: string; readonly piece: number }
-  /** Opens a new shard. */
+  /** Makes a new shard start serving requests. */
   | {
       readonly type: 'own'
-      /** The copy that the shard must have. Absent only if a forced recovery may have lost the original. */
+      /**
+       * The attempt and the number of pieces that the shard must have received, or else the entry
+       * is ignored. It is absent only after a forced recovery, when the old shards may have lost
+       * their records.
+       */
       readonly copy?: { readonly token: string; readonly pieces: number } | undefined
-      /** Absent if the old shards were unused. */
+      /** The version and initial state of the old shards. It is absent if they were never used. */
       readonly declared?: Pick<Declaration, 'version' | 'initial'> | undefined
     }
   /** Permanently stops a shard from serving requests. */
@@ -82,7 +115,10 @@ export type Header = Declaration | Raise | Claim | Page | HandoverEntry
 
 /** The result of an entry that took effect. */
 export const APPLIED: Uint8Array = Uint8Array.of(1)
-/** The result of an entry that was made for another revision, and was ignored. */
+/**
+ * The result of an entry that was ignored, for example because the state had changed since the
+ * entry was created.
+ */
 export const STALE: Uint8Array = Uint8Array.of(0)
 
 export function encodeEntry(header: Header, text?: string, prefix: string = ''): Uint8Array {
@@ -91,7 +127,7 @@ export function encodeEntry(header: Header, text?: string, prefix: string = ''):
 
 export function decodeEntry(entry: Uint8Array): readonly [Header | Request, text: string] {
   const text = decodeUtf8(entry)
-  // Nearly every entry is a batch of one page.
+  // Fast path: nearly every entry is a batch of one page, whose header needs no JSON parsing.
   const single = /^\{"type":"page","base":(\d+)\}\n/.exec(text)
   if (single !== null)
     return [{ type: 'page', base: Number(single[1]) }, text.slice(single[0].length)]
@@ -100,17 +136,23 @@ export function decodeEntry(entry: Uint8Array): readonly [Header | Request, text
   return [JSON.parse(text.slice(0, end)) as Header, text.slice(end + 1)]
 }
 
-/** The line for some steps, given as JSON. */
+/** Joins JSON-encoded steps into one line. Returns an empty string if there are no steps. */
 export function lineOf(steps: readonly string[]): string {
   return steps.length === 0 ? '' : `[${steps.join(',')}]\n`
 }
 
-/** The most characters of a page. Each can take three bytes. */
+/**
+ * Returns the maximum length of a page in characters, allowing for three bytes of UTF-8 per
+ * character.
+ */
 export function pageLength(commandBytesMax: number): number {
   return Math.max(16, Math.floor((Math.min(commandBytesMax, 1_048_576) - HEADER_BYTES) / 3))
 }
 
-/** The first page of a string. It never ends inside a surrogate pair, because each page is encoded as UTF-8 separately. */
+/**
+ * Returns the first page of `text`. The page never ends inside a surrogate pair, because each page
+ * is encoded as UTF-8 separately.
+ */
 export function firstPage(text: string, lengthMax: number): string {
   const splitsPair = (text.codePointAt(lengthMax - 1) ?? 0) > 0xffff
   return text.slice(0, lengthMax - (splitsPair ? 1 : 0))

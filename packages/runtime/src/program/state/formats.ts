@@ -1,10 +1,13 @@
 // Refuses the snapshots and log entries that this release cannot read.
 import { QuorateError } from '@quorate/core'
 
-/** The formats of snapshots, which `machine.ts` describes. */
+/** The snapshot formats that this release can read. `Saved` in `machine.ts` describes them. */
 const FORMATS: readonly unknown[] = [1, 2, 3, 4, 5, 6]
 
-/** Call it before other members of a snapshot are interpreted, since they may have any form. */
+/**
+ * Throws if a snapshot has an unknown format. Call this before interpreting the rest of the
+ * snapshot, because an unknown format may have any structure.
+ */
 export function checkSnapshotFormat(format: unknown): void {
   if (!FORMATS.includes(format)) throw unknownFormat('snapshot')
 }

@@ -1,33 +1,52 @@
-// How a shard of records takes part in a reshard (ADR 112). A new shard is filled through its log, and then opened. An old
-// shard is sealed, and later cleared. Outside its time of service, a shard applies only the entries of this file.
+// Applies the log entries of a reshard, which moves the records of a store from old shards to new
+// shards (ADR 112).
+//
+// A new shard first receives its records through its log, and then starts serving. An old shard is
+// first sealed, which stops it from serving, and later cleared of its records. A shard that is not
+// serving ignores all log entries except those of the reshard.
 import type { LogIndex } from '@quorate/core'
 import type { Declaration, Header } from './entries.ts'
 import type { Request } from '../calls/messages.ts'
 
-/** The state of a shard that does not serve. */
+/** The reshard stage of a shard that is not serving: it is being filled, sealed or cleared. */
 export type Handover =
   | {
       readonly stage: 'filling'
-      /** Names the attempt whose pieces the shard accepts. */
+      /**
+       * Identifies the current attempt to copy the records. Data from other attempts is ignored.
+       */
       readonly token: string
+      /**
+       * The number of `install` entries that this attempt has applied. Each carries a piece of
+       * text.
+       */
       readonly pieces: number
-      /** The text after the last whole line. */
+      /**
+       * The received text after the last complete line. It is applied once the line is complete.
+       */
       readonly rest: readonly string[]
     }
   | { readonly stage: 'sealed' | 'cleared' }
 
-/** A new shard before its first entry. */
+/** The stage of a new shard that has not applied any entry yet. */
 export const UNFILLED: Handover = { stage: 'filling', token: '', pieces: 0, rest: [] }
 
 /** The parts of `ProgramMachine` that the entries of a reshard change. */
 export interface HandoverTarget {
   readonly handover: Handover | undefined
+  /** Sets the shard's reshard stage. `undefined` means that the shard is serving. */
   enter(handover: Handover | undefined): void
-  /** Deletes the records and the rows of callers, and keeps the sessions. */
+  /**
+   * Deletes the records, the stored responses to idempotency keys and the users' byte counts.
+   * Client sessions are kept.
+   */
   empty(): void
-  /** Returns the text after the last whole line. */
+  /** Applies the changes in the complete lines of `text`, and returns the remaining text. */
   applyLines(text: string): string
-  /** Starts or stops serving, including the shard's timers and tasks. */
+  /**
+   * Makes the stage that was set by `enter` take effect: gives the state a new revision, and starts
+   * or stops the shard's timers and tasks.
+   */
   settle(revision: LogIndex, declared?: Pick<Declaration, 'version' | 'initial'>): void
 }
 
@@ -37,7 +56,10 @@ export function isHandoverEntry({ type }: Header | Request): boolean {
   return TYPES.has(type)
 }
 
-/** Returns whether the entry has taken effect, now or earlier. */
+/**
+ * Applies an entry of a reshard. Returns true if the entry has taken effect, or if an earlier copy
+ * of the entry already took effect.
+ */
 export function applyHandover(
   shard: HandoverTarget,
   entry: Header | Request,

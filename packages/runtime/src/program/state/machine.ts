@@ -1,38 +1,43 @@
-// The state machine of a program: a JSON state with its timers and client sessions. It applies the
-// effects of commands without running them (ADR 76). Until a `declare` entry, it replays commands
-// as release 0.2.0 did.
+// The state machine of a program (the application's commands, queries and initial state). It holds
+// a JSON state with its timers and client sessions. It does not run commands: it applies their
+// effects, which one host has computed (ADR 76).
+//
+// Release 0.2.0 instead logged the commands themselves, and every replica ran them. This is called
+// replay. A group uses replay until its log has a `declare` entry.
 //
 // A command's function may run several times, but its effects are applied only once:
 //
-// 1. `session-client.ts` names the call by a session and a sequence number, which its retries
-//    repeat.
+// 1. `session-client.ts` identifies the call by a session and a sequence number. Every retry of the
+//    call carries the same pair.
 // 2. `program-replica.ts` routes the request to an executor, normally on the leader.
-// 3. `executor.ts` runs a batch of requests on its applied state, and undoes them. A call whose
+// 3. `executor.ts` runs a batch of requests on its local state, and undoes them. A call whose
 //    response is already stored does not run, and gets that response (`batch.ts`, `sessions.ts`).
-// 4. `proposer.ts` logs the batch's effects, which are its changes and its responses, together with
-//    the revision of the state that the batch has read.
+// 4. `proposer.ts` logs the batch's effects, which are its changes and its responses. The entry
+//    also names the revision that the batch has read: the log index of the state's last change.
 // 5. Every replica applies the effects here, but only if the state still has that revision.
 // 6. The executor responds if the batch was applied, and returns to step 3 if it was ignored.
 //
-// Changes and response are applied together, so a state that has a call's changes also knows that
-// the call has run. The revision check ensures that the lookup of step 3 still holds at step 5.
-// Neither rule is enough alone. Example: call 7 adds 1 to a counter, which is 0 at revision 40. The
-// client times out on host A and retries on host B. Neither finds a response, so both run it.
+// A call's changes and its response are applied together, so a state that has the changes also
+// recognizes a retry of the call. The revision check ensures that no other copy of the call was
+// applied between steps 3 and 5. Both rules are needed. For example, call 7 adds 1 to a counter,
+// which is 0 at revision 40. The client times out on host A and retries on host B. Neither host
+// finds a stored response, so both run the call:
 //
 //   index  entry                                    result
 //   41     A: base 40, counter = 1, response to 7   applied; the revision is now 41
 //   42     B: base 40, counter = 1, response to 7   ignored
 //
-// B takes the request again at revision 41, finds the stored response, and returns it. Without the
-// session, B would now count to 2. Without the revision check, entry 42 would overwrite whatever
-// the rest of A's batch had added to the counter.
+// B then processes the request again at revision 41, finds the stored response, and returns it.
+// Without the stored response, B would increment the counter a second time. Without the revision
+// check, entry 42 would overwrite any increments by later calls in A's batch.
 //
-// A change of leader needs no further rule. If the old leader's entry is lost, so are both changes
-// and response, and the retry runs the call. If the entry survives, the new leader is host B above.
-// Once a session is evicted, its calls are refused instead of running again; see `sessions.ts`.
+// A change of leader needs no further rule. If the old leader's entry is lost, the changes and the
+// response are both lost, and the retry runs the call. If the entry survives, the new leader acts
+// like host B in the example. If a session has been evicted, its calls are refused instead of
+// running again; see `sessions.ts`.
 //
-// A snapshot holds the state, the sessions, the revision and any staged pages of one moment, so
-// both rules survive restarts and moves. For a restore from a backup, see `revise`.
+// A snapshot captures the state, the sessions and the revision at the same moment, so both rules
+// still hold after a restart or the move of a replica. For a restore from a backup, see `revise`.
 import { QuorateError, assert, createRandom, defined, encodeUtf8 } from '@quorate/core'
 import type {
   Clock,
@@ -102,27 +107,37 @@ const FORMS = { initial: sharedForm, perKey: recordForm }
 const ONLY_SHARD: Placement = { shard: 0, shardOf: () => 0 }
 const NO_TIMERS = Object.freeze(emptyLike({})) as StoredTimers
 
-/** What a group records once it replicates effects. */
+/** The metadata that a group replicates along with its state, once it has switched to effects. */
 export interface Ledger {
   /** The version of the program that the state belongs to. */
   readonly version: number
   /**
-   * The index of the entry that made the current state. A log never repeats an index, so two
-   * replicas with the same revision have the same state, timers and sessions.
+   * The log index of the entry that produced the current state. A log never repeats an index, so
+   * two replicas with the same revision have the same state, timers and sessions.
    */
   readonly revision: LogIndex
-  /** The fields that `initial` has had in this version. */
+  /** The declared initial state. It has the fields that hosts have declared for this version. */
   readonly initial: Container
-  /** The host that is migrating the state, or the claim of a slow command; see `claims.ts`. */
+  /**
+   * The current claim, which pauses the shard's commands. It names a host that is migrating the
+   * state or running a slow command; see `claims.ts`.
+   */
   readonly migrator?: NodeId
-  /** The pages of a large batch that wait for its last page. They have no effect until then. */
+  /**
+   * The pages received so far of a batch that spans several log entries. They have no effect until
+   * the last page arrives. `upload` identifies the batch.
+   */
   readonly staged?: { readonly upload: string; readonly pages: readonly string[] }
 }
 
 /**
- * A snapshot. Format 1 is that of release 0.2.0. Format 2 adds `ledger` and `timers`. In format 3,
- * `state` holds records. Formats 4 and 5 are 2 and 3 with the tables of callers. Format 6 is 3 or 5
- * with `handover`, and may lack `ledger`.
+ * The metadata in a snapshot. The formats are:
+ *
+ * - 1: the format of release 0.2.0.
+ * - 2: adds `ledger` and `timers`.
+ * - 3: like 2, but `state` holds the records of a store with `perKey`.
+ * - 4 and 5: like 2 and 3, with the tables of `CallerTables` added.
+ * - 6: like 3 or 5, with `handover` added. It may lack `ledger`.
  */
 interface Saved {
   readonly format: number
@@ -135,40 +150,58 @@ export class ProgramMachine implements StateMachine {
   readonly restoresAtomically: boolean = true
   readonly program: Program
   readonly form: StateForm
-  /** Has the members `state` and `timers`. */
+  /** The replicated JSON data. Its root has the properties `state` and `timers`. */
   tree: Tree = new Tree()
   timers: TimersAndTasks = new TimersAndTasks({})
   records: RecordIndex = new RecordIndex(this.tree, this.timers)
   callers: CallerTables = new CallerTables(this.tree)
   sessions: Sessions = new Sessions()
-  /** `undefined` while the group is unused, or replays commands. */
+  /** The replicated metadata. It is `undefined` while the group is unused or replays commands. */
   ledger: Ledger | undefined
   /**
-   * Set while the shard does not serve because of a reshard. Its timers and tasks then stay in their records, and `timers` is
-   * empty.
+   * The shard's stage in a reshard, or `undefined` if the shard is serving. While it is set, timers
+   * and tasks stay stored in their records, but `timers` is empty so that they do not run.
    */
   handover: Handover | undefined
-  /** Set while a large batch is applied in steps. The state must not be read until it is `undefined`. */
+  /**
+   * A promise that is set while a large batch is applied over several event loop turns. The state
+   * is incomplete during that time, and must not be read.
+   */
   applying: Promise<void> | undefined
-  /** The index of the switch to effects, if the log before it has commands for replay. */
+  /**
+   * The log index at which the group switched from replay to effects. It is set only while the log
+   * may still hold commands from before the switch.
+   */
   replayedUntil: LogIndex | undefined
-  /** The nested fields that only other releases have in `initial`. Valid while `fitsProgram`. */
+  /**
+   * The nested fields of `ledger.initial` that this host's program lacks, because another
+   * deployment of the application declared them. Valid only while `fitsProgram` is true.
+   */
   unknownFields: readonly Field[] = []
   /** Called after entries or a snapshot were applied. */
   onChange: () => void = ignore
   /** Called when a query or a replayed command has thrown. */
   onFailure: (failure: Failure) => void = ignore
-  /** Whether a large batch is applied in one step, for readers that cannot wait for `applying`. */
+  /**
+   * Whether a large batch is applied synchronously. Set this if code reads the state without
+   * waiting for `applying`.
+   */
   appliesAtOnce: boolean = false
-  /** The time for a migration whose result is not stored, as in a query. It may be an estimate. */
+  /**
+   * Returns the time for migrations whose result is not stored, as when a query reads a record that
+   * has not been migrated yet. The time may be an estimate.
+   */
   timeMs: () => number = () => 0
-  /** The source of randomness for timer and task identities and for backoff, in the batches that this host runs. */
+  /** Generates the ids of timers and tasks, and random backoff delays, in this host's batches. */
   random: Random = createRandom(0)
   readonly placement: Placement
   readonly storage: StateStorage
   readonly #recordListeners = new Set<(key: string | undefined) => void>()
   readonly #clock: Pick<Clock, 'defer'>
-  /** The last `ledger.initial` that was found to have all fields of this program. It caches the result of `fitsProgram`. */
+  /**
+   * Caches the result of `fitsProgram`: the last `ledger.initial` that was found to have all fields
+   * of this host's program.
+   */
   #declared: Container | undefined
 
   constructor(
@@ -214,7 +247,10 @@ export class ProgramMachine implements StateMachine {
     return this.ledger?.version ?? Math.min(1, this.sessions.opened)
   }
 
-  /** Whether the state has this program's version, and has got all fields of its `initial`. */
+  /**
+   * Whether the state has the version of this host's program, and all fields of the program's
+   * `initial` have been declared.
+   */
   get fitsProgram(): boolean {
     if (this.ledger?.version !== this.program.version) return false
     const { newFields } = this.form
@@ -232,21 +268,26 @@ export class ProgramMachine implements StateMachine {
     return defined(this.ledger, 'batches, claims and migrations follow a declaration')
   }
 
-  /** The timers of the shard, or of a key in a store with `perKey`, for reading. */
+  /**
+   * Returns the timers of the shard, or those of `key` in a store with `perKey`. The caller must
+   * not change them.
+   */
   timersOf(key?: string): StoredTimers {
     const scope = key === undefined ? this.tree.root : this.form.scopeOf(this, key)
     return (scope?.timers ?? NO_TIMERS) as StoredTimers
   }
 
-  /** Whether a key has a record that has yet to reach the version of the shard. */
+  /** Whether `key` has a record that has not been migrated to the shard's version yet. */
   isOld(key: string | undefined): boolean {
     return needsMigration(this.form.recordOf(this, key), this.version)
   }
 
   /**
-   * Calls `listener` with the key of each change to a record, or with `undefined` if all may have changed.
+   * Calls `listener` with a record's key whenever that record changes, or with `undefined` if any
+   * record may have changed.
    *
-   * It is called in the middle of a batch, so it must neither throw nor run a query.
+   * The listener is called while a batch is partly applied, so it must neither throw nor run a
+   * query.
    */
   onRecord(listener: (key: string | undefined) => void): Unsubscribe {
     this.#recordListeners.add(listener)
@@ -268,12 +309,13 @@ export class ProgramMachine implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
-    // Copy only these fields, because an application that routes queries itself may pass on the bytes of a remote caller.
+    // Copy only these fields, so that a remote caller cannot set others such as `isFromHost`. An
+    // application that routes queries itself may pass on a remote caller's bytes unchecked.
     const { name, args, user, key } = parse<Invocation>(query)
     return encodeUtf8(this.answer({ name, args, user, key }))
   }
 
-  /** The response of a query on the local state. */
+  /** Runs a query on the local state, and returns its JSON response. */
   answer(query: Invocation, draft?: Draft): string {
     if (this.handover !== undefined) return this.handover.stage === 'filling' ? POSTPONED : MOVED
     try {
@@ -292,7 +334,10 @@ export class ProgramMachine implements StateMachine {
     return (JSON.parse(response) as Response).value as T
   }
 
-  /** Reads the timers and receipts that are due from disk, if they are there. {@link onChange} follows. */
+  /**
+   * Loads the due timers and the expired receipts (stored responses to idempotency keys) into
+   * memory, if the shard keeps them on disk. {@link onChange} is called after each load.
+   */
   async loadDue(nowMs: number): Promise<void> {
     await Promise.all([this.records.loadDue(nowMs), this.callers.loadDue(nowMs)])
   }
@@ -300,11 +345,12 @@ export class ProgramMachine implements StateMachine {
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
     const members = this.snapshotMembers()
     if (members['format'] !== 1) return this.storage.encode(this.tree, members)
-    // Replayed commands bypass the tree, so its captures and its index are not valid. Use a new tree instead.
+    // Replayed commands change the state without notifying `this.tree`, so that tree's key index
+    // and copy-on-write captures are invalid. Encode the snapshot at once with a new tree instead.
     return [...new Tree().captured((capture) => encodeTree(capture, members))]
   }
 
-  /** The root of a snapshot. It shares objects with the tree. */
+  /** Returns the top-level object of a snapshot. It refers to the live state, and is not a copy. */
   snapshotMembers(): Container {
     const { ledger, tree, state, handover } = this
     const sessions = this.sessions.save()
@@ -339,16 +385,17 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Gives the state a new revision. That invalidates all batches in flight, and ends any claim or
-   * upload.
+   * Gives the state a new revision. This invalidates all batches in flight, ends any claim, and
+   * discards the staged pages of an incomplete batch.
    *
-   * A restore from a backup must call this with the index of its own log entry. The revision in a
-   * backup may be an index of another cluster's log. If it is 40, and a batch in flight has read
-   * revision 40 of this log, that batch would otherwise be applied to a state that it never saw.
+   * A restore from a backup must call this with the index of its own log entry, because the
+   * revision in the backup may be an index of another cluster's log. That index could happen to
+   * equal the revision that a batch in flight has read. The batch would then be applied to a state
+   * that it never saw.
    *
    * The restore also replaces the sessions, so a call made after the backup loses its response
-   * together with its changes. Its retry is applied once to the restored state or, if that state
-   * lacks its session, is refused as expired.
+   * together with its changes. A retry of that call is applied once to the restored state. If the
+   * restored state lacks the call's session, the retry is refused as expired.
    */
   revise(revision: LogIndex): void {
     if (this.ledger === undefined) return
@@ -361,14 +408,17 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * A read-only view of the state. Replayed commands bypass the tree, so the view uses the tree's index only if there is a
-   * ledger.
+   * Returns a read-only view of the state. The view uses the tree's key index only after the switch
+   * to effects, because replayed commands do not update that index.
    */
   view(state: Container = this.state): Container {
     return this.readOnlyDraft(state).root
   }
 
-  /** A read-only draft. Queries on several records can share it as long as the state does not change. */
+  /**
+   * Returns a read-only `Draft`, which wraps the state in proxies that refuse writes. Queries on
+   * several records can share the draft as long as the state does not change.
+   */
   readOnlyDraft(state: Container = {}): Draft {
     return new Draft(state, undefined, false, this.ledger && this.tree.index)
   }
@@ -377,7 +427,10 @@ export class ProgramMachine implements StateMachine {
     return this.form.firstState(this.program.initial)
   }
 
-  /** Throws if the stored data has another form than the program. Functions of one form would corrupt a state of the other. */
+  /**
+   * Throws if the stored data was written by a store with `perKey` and the program has `initial`,
+   * or the reverse. The program's functions would corrupt such data.
+   */
   #checkForm(option: Program['form']): void {
     if (option === this.program.form) return
     const message = `the stored data belongs to a store with ${option}; restart the host with a definition that has ${option}`
@@ -401,8 +454,8 @@ export class ProgramMachine implements StateMachine {
         return this.#claim(header, index)
       case 'open':
       case 'call':
-        // Requests are logged only for replay, as in release 0.2.0. A request that arrives after
-        // the switch must not run: it would change the state without changing the revision.
+        // Requests appear in the log only for replay. A request that is logged after the switch to
+        // effects must not run, because it would change the state without changing the revision.
         return encodeUtf8(this.ledger === undefined ? this.#replay(header) : NOT_REPLAYED)
       default:
         throw unknownFormat('log entry')
@@ -442,22 +495,24 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Stages a page of a batch, or applies the whole batch at its last page. The result depends only
-   * on replicated state, so all replicas apply and ignore the same batches.
+   * Applies one page of a batch. A page before the last is only staged in the ledger, and the last
+   * page applies the whole batch. The result depends only on replicated state, so all replicas
+   * apply and ignore the same batches.
    *
-   * Applying a batch changes the revision. Of all batches that have read one revision, therefore,
-   * only the first to be complete in the log takes effect, and a duplicate of it is ignored too.
+   * Applying a batch changes the revision. If several batches have read the same revision, only the
+   * first whose last page is in the log takes effect. A duplicate of that batch is ignored too.
    */
   #applyPage(header: Page, text: string, index: LogIndex): MaybePromise<Uint8Array> {
     const { base, upload = '', page = 0, more } = header
     const { ledger } = this
     if (ledger?.revision !== base) return STALE
-    // Only one upload is staged. The first page of another executor's upload replaces it, and its
-    // later pages then find their predecessors missing. Pages of two batches are thus never mixed.
+    // Only one batch is staged at a time. The first page of another batch replaces the staged
+    // pages, and the remaining pages of the replaced batch are then refused here. Pages of two
+    // batches are thus never mixed.
     const pages = ledger.staged?.upload === upload ? ledger.staged.pages : []
     if (page > pages.length) return STALE
     if (more === true) {
-      // A page whose result was lost is proposed again, and must not be staged twice.
+      // The proposer retries a page if the result was lost. Do not stage such a duplicate.
       if (page === pages.length)
         this.ledger = { ...ledger, staged: { upload, pages: [...pages, text] } }
       return APPLIED
@@ -471,7 +526,10 @@ export class ProgramMachine implements StateMachine {
     return this.applying.then(() => APPLIED)
   }
 
-  /** Applies one page per turn, so that a large batch does not block the host's other groups. */
+  /**
+   * Applies one page per event loop turn, so that a large batch does not block the host's other
+   * groups.
+   */
   async #applyInTurns(pages: readonly string[]): Promise<void> {
     let rest = ''
     for (const page of pages) {
@@ -481,7 +539,7 @@ export class ProgramMachine implements StateMachine {
     this.applying = undefined
   }
 
-  /** Returns the text after the last whole line. */
+  /** Applies the steps in the complete lines of `text`, and returns the remaining text. */
   #applyLines(text: string): string {
     let from = 0
     for (let end; (end = text.indexOf('\n', from)) >= 0; from = end + 1)
@@ -530,7 +588,7 @@ export class ProgramMachine implements StateMachine {
   /**
    * Switches the group to effects, or adds the fields that are new in a host's `initial`. The
    * values come from the entry, because replicas may run programs with different defaults. A
-   * declaration that adds nothing keeps the revision, and so invalidates no batch.
+   * declaration that adds nothing leaves the revision unchanged, so batches in flight stay valid.
    */
   #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
     const { version } = declaration
@@ -546,8 +604,8 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Raises the version of a shard with records. This is refused while a slow command has a claim,
-   * because the new revision would discard that command's work.
+   * Raises the version of a shard of a store with `perKey`. This is refused while a slow command
+   * has a claim, because the new revision would discard that command's work.
    */
   #raise({ version, initial }: Raise, revision: LogIndex): Uint8Array {
     if (version <= this.version || this.ledger?.migrator !== undefined) return STALE
@@ -557,8 +615,9 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Creates the ledger. A state that was made by replay, as in release 0.2.0, is kept as version 1.
-   * An unused group takes the version and the initial state of the first declaration in its log.
+   * Switches the group to effects by creating the ledger. If the group has replayed commands, it
+   * keeps its state, which gets version 1. An unused group takes its version and initial state from
+   * the declaration.
    */
   #switchToEffects(declared: Declaration, revision: LogIndex): Uint8Array {
     const isUsed = this.version > 0
@@ -575,10 +634,11 @@ export class ProgramMachine implements StateMachine {
 
   /**
    * Records a claim, which pauses other commands. A migration or slow command needs that pause: on
-   * a busy shard, the revision would always have changed before its batch was ready.
+   * a busy shard, the revision would always change before its batch was ready.
    *
-   * A claim replaces another only if its host has seen that claim, which `base` shows. Of two hosts
-   * that claim at the same time, the second therefore loses instead of displacing the first.
+   * A new claim replaces an existing claim only if `base` is the current revision, which proves
+   * that the claiming host has seen the existing claim. If two hosts claim at the same time, the
+   * second claim in the log is therefore ignored.
    */
   #claim({ host, version, base }: Claim, revision: LogIndex): Uint8Array {
     const { ledger } = this
@@ -603,7 +663,8 @@ export class ProgramMachine implements StateMachine {
   #replayCall(call: CallRequest): string {
     const { commands, version } = this.program
     if (!Object.hasOwn(commands, call.name) || version > 1) {
-      // Skipping the command, or running other code, would make this replica differ.
+      // Stop the replica. If it skipped the command or ran different code, its state would diverge
+      // from the other replicas.
       const message = `"${call.name}" is not defined on this host as it was when it was logged; restart the host with version 1 of the program, which must define it`
       throw new QuorateError('STATE_MACHINE_FAILED', message)
     }

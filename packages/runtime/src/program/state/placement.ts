@@ -3,15 +3,21 @@ import { QuorateError, encodeUtf8 } from '@quorate/core'
 
 export const KEY_BYTES_MAX = 1_024
 
-/** The place of a group among the shards of its store. */
+/** The number of a shard, and the store's mapping from keys to shards. */
 export interface Placement {
   readonly shard: number
   shardOf(key: string): number
-  /** Whether a reshard has created the shard, so that it must be filled before it serves. */
+  /**
+   * Whether the shard was created by a reshard. Such a shard must receive its records before it
+   * serves requests.
+   */
   readonly isAdded?: boolean | undefined
 }
 
-/** Throws unless this shard may serve `key`. A key in the wrong shard would get a second record. */
+/**
+ * Throws unless `key` belongs to this shard. If the wrong shard accepted a key, the store would
+ * have two records for that key.
+ */
 export function checkPlacement(key: unknown, placement: Placement): void {
   if (typeof key !== 'string') {
     const message = `the call must have a string as its key, got ${typeof key}; call it through client.key(key)`

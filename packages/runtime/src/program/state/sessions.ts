@@ -1,35 +1,49 @@
 // Client sessions, which store responses so that a retried command takes effect only once (Raft
 // dissertation, section 6.3).
 //
-// Each call carries a sequence number and a floor: the lowest number that its client still waits
-// for. Responses below the floor are dropped. For a session with floor 5 and a response to call 6:
+// Each call carries a sequence number and a floor, which is the lowest sequence number that its
+// client still waits for. Responses below the floor are dropped. For example, a session with floor
+// 5 and a stored response to call 6 handles calls as follows:
 //
 //   call 4   refused: a delayed duplicate, which may have run although no response is stored
 //   call 5   runs: calls to different keys are concurrent, and may arrive in any order
 //   call 6   gets the stored response
 //
-// A call of an unknown session is refused too, and never opens it. The session may have been
-// evicted with the response to that very call, which would then take effect twice.
+// A call in an unknown session is refused too, and does not create the session. The session may
+// have been evicted after that call ran, so running the call could apply it a second time.
 //
-// Sessions are replicated state, and every replica must evict the same ones. So the limits are
-// constants, eviction uses no clock, and the executor's lookups do not count as use.
+// Sessions are replicated state, so every replica must evict the same sessions. For that reason the
+// limits are constants, eviction uses no clock, and read-only lookups do not affect the eviction
+// order.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 
 const SESSIONS_MAX = 4_096
 /** The limit on the total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
-/** The most stored responses. Release 0.2.0 had no such limit, so it does not apply to replayed commands. */
+/**
+ * The maximum number of stored responses. Release 0.2.0 had no such limit, so the limit does not
+ * apply to commands that are replayed from a log in that release's format.
+ */
 const RESPONSES_MAX = 262_144
-/** Longer responses are kept outside the heap. Otherwise a few shards with full session tables would exhaust the heap. */
+/**
+ * Responses longer than this are stored as bytes outside the JavaScript heap. As strings, the
+ * responses of a few shards with full session tables would exhaust the heap.
+ */
 const HEAP_LENGTH_MAX = 1_024
-/** What a response counts towards a user's share besides its length, so that one number covers both limits. */
+/**
+ * A user's weight is the total length of the user's stored responses, plus this amount for each
+ * response. A single limit on the weight then bounds both their length and their number.
+ */
 const RESPONSE_WEIGHT = LENGTH_MAX / RESPONSES_MAX
 const USER_WEIGHT_MAX = LENGTH_MAX / 8
 
-/** A floor above every sequence number. A session with this floor accepts no call, even on replicas of release 0.3.0. */
+/**
+ * A floor above every sequence number. A session with this floor accepts no call, even on replicas
+ * of release 0.3.0.
+ */
 export const ENDED_FLOOR: number = 2 ** 53
 
-/** A response, or its UTF-8 with its length in characters. */
+/** A stored response: a string, or for a long response its UTF-8 bytes and its string length. */
 type Stored = string | { readonly length: number; readonly bytes: Uint8Array }
 
 interface Session {
@@ -46,11 +60,11 @@ export interface SavedSessions {
 export class Sessions {
   /** How many sessions were ever opened. */
   opened: number
-  /** Least recently used first. */
+  /** The sessions by id, least recently used first. */
   readonly #sessions = new Map<string, Session>()
   /**
-   * The most recently used session, if known. Most calls use the same session as the previous call, which then need not be
-   * moved.
+   * The most recently used session, if known. Most calls use the same session as the previous call,
+   * so this usually saves moving the session to the end of `#sessions`.
    */
   #newest: Session | undefined
   #length = 0
@@ -67,9 +81,9 @@ export class Sessions {
   }
 
   /**
-   * Opens a session, and returns its id. A restore from a backup rewinds the counter. Without the
-   * nonce, a new client could then get the id of a client that is still running, and receive the
-   * responses to that client's calls.
+   * Opens a session, and returns its id, which consists of a counter and the client's nonce. The
+   * nonce is needed because a restore from a backup rewinds the counter. Without the nonce, a new
+   * client could get the session id of a running client, and receive that client's responses.
    */
   open(nonce: number | string): string {
     const id = `${++this.opened}-${nonce}`
@@ -79,12 +93,12 @@ export class Sessions {
     return id
   }
 
-  /** Whether a call may still run, or has its response here. */
+  /** Whether the session exists and `seq` is not below its floor. */
   accepts(id: string, seq: number): boolean {
     return seq >= (this.#sessions.get(id)?.floor ?? Infinity)
   }
 
-  /** Whether a call has not run, and still could. */
+  /** Whether a call has not run yet, and is still allowed to run. */
   awaits(id: string, seq: number): boolean {
     return this.accepts(id, seq) && this.#sessions.get(id)?.responses.has(seq) === false
   }
@@ -120,18 +134,22 @@ export class Sessions {
   }
 
   /**
-   * Stores the response to a call, when the batch with that call's changes is applied. If an earlier
-   * step of that batch has evicted the session, the changes still apply and nothing is stored. That
-   * is safe, because a retry is refused.
+   * Stores the response to a call, when the batch with that call's changes is applied. If an
+   * earlier step of the batch has evicted the session, the changes still apply, but the response is
+   * not stored. That is safe, because retries in an evicted session are refused.
    */
   record(id: string, seq: number, floor: number, response: string): void {
     this.once(id, seq, floor, () => response)
-    // A client that never acknowledges responses loses its own session first.
+    // Evict a session that holds more than half of the allowed responses, so that a client that
+    // never raises its floor loses its own session before other clients lose theirs.
     if ((this.#sessions.get(id)?.responses.size ?? 0) > RESPONSES_MAX / 2) this.#end(id)
     while (this.#count > RESPONSES_MAX) this.#end()
   }
 
-  /** The sessions that must end, oldest first, to bring a user's stored responses down to an eighth of the limits. */
+  /**
+   * Returns the sessions of a user that must end to bring the user's stored responses within
+   * `USER_WEIGHT_MAX`. The least recently used sessions are chosen.
+   */
   excessOf(user: string): string[] {
     if (this.#length + this.#count * RESPONSE_WEIGHT <= USER_WEIGHT_MAX) return []
     const own = [...this.#sessions].filter(
@@ -146,8 +164,8 @@ export class Sessions {
   }
 
   /**
-   * Keeps the order of use, so that a replica that starts from the snapshot evicts as the others
-   * do.
+   * Returns the sessions for a snapshot, in order of use. A replica that is restored from the
+   * snapshot then evicts the same sessions as the other replicas.
    */
   save(): SavedSessions {
     const list: SavedSessions['list'] = [...this.#sessions].map(([id, { floor, responses }]) => [
@@ -159,9 +177,9 @@ export class Sessions {
   }
 
   /**
-   * Drops the responses to calls before `below`. Responses are stored nearly in the order of their
-   * numbers, so the scan stops at the first that is still needed. Any that it misses are dropped
-   * once the floor has passed that response too.
+   * Drops the responses whose sequence number is less than `below`. Responses are stored almost in
+   * order, so the scan stops at the first response that is still needed. An obsolete response that
+   * is stored after that point is dropped by a later scan.
    */
   #dropResponses({ responses }: Session, below: number): void {
     for (const [seq, response] of responses) {
@@ -191,7 +209,10 @@ function textOf(stored: Stored | undefined): string | undefined {
   return typeof stored === 'object' ? decodeUtf8(stored.bytes) : stored
 }
 
-/** Converts a response for a snapshot. A getter decodes a long response only when the snapshot writes it. */
+/**
+ * Converts a response for a snapshot. A getter decodes a long response only when the snapshot
+ * writes it.
+ */
 function toSaved([seq, stored]: [number, Stored]): [number, string] {
   if (typeof stored === 'string') return [seq, stored]
   return Object.defineProperty<[number, string]>([seq, ''], 1, { get: () => textOf(stored) })

@@ -1,4 +1,5 @@
-// The form of `replicate`, and of a store with `initial`: one state and one set of timers per shard.
+// Implements `StateForm` for `replicate` and for stores with `initial`. All keys of a shard share
+// one state and one set of timers.
 import { ROOT } from '../../json/effects.ts'
 import { newFields } from '../../json/new-fields.ts'
 import { ignore } from '../../time/waiting.ts'

@@ -1,5 +1,9 @@
-// Everything in which the two forms of a state differ for the engine. With `initial`, all keys of a
-// shard share one state (`shared-form.ts`). With `perKey`, each key has a record (`record-form.ts`).
+// A store keeps its state in one of two forms, and `StateForm` hides the differences between them.
+// With `initial`, all keys of a shard share one state (`shared-form.ts`). With `perKey`, each key
+// has its own record (`record-form.ts`).
+//
+// A scope is the state and the timers that one call can change: those of the whole shard with
+// `initial`, and those of one record with `perKey`.
 import type { Clock, MaybePromise } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
 import type { Draft } from '../../json/draft.ts'
@@ -18,13 +22,19 @@ import type { Placement } from './placement.ts'
 export interface StateForm {
   readonly declarationType: Declaration['type']
   readonly snapshotFormat: number
-  /** The entry that starts a migration: a claim of the whole state, or only a new version. */
+  /**
+   * The type of the log entry that starts a migration. `claim` pauses the shard while its whole
+   * state is migrated. `raise` only raises the version, and the records are migrated later.
+   */
   readonly migrationEntry: 'claim' | 'raise'
   /** The state of a shard before its first command. */
   firstState(initial: Container): Container
-  /** The fields that a declaration of `initial` adds to a shard that has `declared`. */
+  /**
+   * Returns the fields to add to the shard's state when a program's initial state has changed from
+   * `declared` to `initial`.
+   */
   newFields(declared: object, initial: object): readonly Field[]
-  /** Fills the index of a restored snapshot. */
+  /** Builds the record index after a snapshot has been restored. */
   load(records: RecordIndex, clock: Pick<Clock, 'defer'>): MaybePromise<void>
   /** Applies a committed change of the state. */
   apply(machine: ShardState, change: Change): void
@@ -32,18 +42,24 @@ export interface StateForm {
   /** Throws unless a caller's key is valid for this shard. */
   checkKey(machine: ShardState, key: unknown): void
   recordOf(machine: ShardState, key: string | undefined): StoredRecord | undefined
-  /** The state and timers that a call with this key can change. */
+  /** Returns the scope of a call with this key, or `undefined` if the key has no record. */
   scopeOf(machine: ShardState, key: string | undefined): Scope | undefined
-  /** Where that scope is in the tree. */
+  /** Returns the position of the key's scope in the shard's JSON tree. */
   positionOf(key: string | undefined): Position
-  /** Returns the response, or throws what the query throws. */
+  /** Runs a query and returns its response. Throws if the query throws. */
   runQuery(machine: ShardState, query: Invocation, draft?: Draft): string
-  /** Returns the response. If it throws, the runner rolls its writes back. */
+  /** Runs a command and returns its response. If this throws, the runner undoes the writes. */
   runCommand(runner: Runner, kind: CommandKind, call: Invocation): string
-  /** Changes a scope without a command. */
+  /** Lets `write` change the key's scope directly, without running a command. */
   change(runner: Runner, key: string | undefined, write: (scope: Scope) => void): void
 
-  /** The keys of the scopes that may have timers, or timers of `onlyKey`. With `isWorkOnly`, it may omit scopes without tasks or failures. */
+  /**
+   * Returns the keys of the scopes that may have timers. The scope of the whole shard has the key
+   * `undefined`. A promise among the keys must be awaited before more keys can be read from disk.
+   *
+   * @param onlyKey - if given, the records of other keys are omitted
+   * @param isWorkOnly - allows omitting the scopes that have neither tasks nor stored failures
+   */
   timerScopes(
     machine: ShardState,
     onlyKey: string | undefined,
@@ -51,7 +67,7 @@ export interface StateForm {
   ): Iterable<string | undefined | Promise<void>>
 }
 
-/** What a form uses of `ProgramMachine`. */
+/** The parts of `ProgramMachine` that a {@link StateForm} uses. */
 export interface ShardState {
   readonly program: Program
   readonly placement: Placement
@@ -71,7 +87,7 @@ export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth'
 
 export type RunResult = { readonly response: string; readonly hasChanged: boolean }
 
-/** What a form uses of `CommandRunner`. */
+/** The parts of `CommandRunner` that a {@link StateForm} uses. */
 export interface Runner {
   readonly machine: ShardState
   readonly writes: {

@@ -1,4 +1,5 @@
-// Where the state of a replica is kept. It is on the heap, unless a `DiskState` keeps its records in a database.
+// The interface to the storage of a replica's state. `inMemory` keeps the whole state on the heap,
+// and `DiskState` keeps the records in a database.
 import type { MaybePromise, StateMachine } from '@quorate/core'
 import { decodeTree, encodeTree } from '../../json/snapshot.ts'
 import { Tree } from '../../json/tree.ts'
@@ -8,33 +9,39 @@ import { TimersAndTasks } from '../store/tasks/task-index.ts'
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 import { checkSnapshotFormat } from './formats.ts'
 
-/** A tree, and what a replica derives from it. */
+/** The JSON tree that holds a shard's data, and the indexes that a replica builds from the tree. */
 export interface StateParts {
   readonly tree: Tree
   readonly records: RecordIndex
   readonly callers: CallerTables
 }
 
-/** The pages of a backup that a shard receives through its log, before they replace its state. */
+/**
+ * The pages of a backup that is being restored. A shard receives them through its log, and keeps
+ * them until the complete backup replaces its state.
+ */
 export interface StagedPages {
   readonly length: number
-  /** Adds the next page, or repeats an earlier one. It may keep `bytes`. */
+  /** Stores the next page, or overwrites an earlier page. It may keep `bytes` without copying. */
   set(page: number, bytes: Uint8Array): MaybePromise<void>
   get(page: number): Uint8Array
 }
 
-/** A state machine that wraps a program's machine, and stages the pages of a restore. */
+/** A state machine that wraps a `ProgramMachine`, and adds restoring from a backup. */
 export interface Restorable extends StateMachine {
-  /** The whole state of the wrapper itself. */
+  /** The progress of the restore and the pages received so far. The wrapper has no other state. */
   progress: { readonly json: unknown; readonly pages: StagedPages }
 }
 
 export interface StateStorage {
-  /** Creates a state without records or timers. `fill` adds the members of its root. */
+  /** Creates a state without records or timers. `fill` adds the tree's top-level properties. */
   partsOf(fill: (tree: Tree) => void): StateParts
-  /** Reads a snapshot into a new state, whose indexes the caller must load. */
+  /** Reads a snapshot into a new state. The caller must then call `load` on its indexes. */
   decode(chunks: AsyncIterable<Uint8Array>): Promise<StateParts>
-  /** The snapshot of `members` as they are now, however late it is read. They may belong to the current `tree`. */
+  /**
+   * Encodes `members`, the top-level object of a snapshot, which may share objects with `tree`. The
+   * snapshot has the values at the time of this call, even if it is read after they change.
+   */
   encode(tree: Tree, members: object): Iterable<Uint8Array> | AsyncIterable<Uint8Array>
   newPages(): StagedPages
 }
