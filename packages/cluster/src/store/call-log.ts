@@ -1,5 +1,5 @@
-// Measures the latency of a store's calls by function, and logs slow calls. Neither metrics nor logs contain keys or
-// arguments.
+// Measures the call latency of each function of a store, and logs slow calls. Neither the metrics
+// nor the logs contain keys or arguments.
 import type { Clock, Histogram, Logger, Metrics, ShardId } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import { SLOW_REQUEST_MS } from '@quorate/runtime/internal'
@@ -12,7 +12,7 @@ const LOG_EVERY_MS = 10_000
 interface CallLogContext {
   readonly clock: Pick<Clock, 'now'>
   readonly logger: Logger
-  /** Absent in a remote client. */
+  /** The host's metrics. A remote client has none. */
   readonly metrics?: Metrics
 }
 
@@ -31,7 +31,10 @@ export class CallLog {
   readonly #context: CallLogContext
   readonly #store: string
   readonly #routes: Pick<KeyRoutes, 'layouts'> | undefined
-  /** Tracks only the functions of the definition, because remote callers can send any number of unknown names. */
+  /**
+   * The histogram and log state of each function, by name. Only the functions that the store
+   * defines have an entry, because remote callers could otherwise grow the map with made-up names.
+   */
   readonly #functions: Map<string | undefined, Timed | undefined>
 
   constructor(
@@ -55,7 +58,8 @@ export class CallLog {
     timed.seconds?.record((nowMs - beganMs) / 1_000)
     if (nowMs - beganMs < SLOW_REQUEST_MS) return
     if (nowMs < timed.logAtMs) return void timed.suppressed++
-    // Log the shard number that operators see. After a reshard, it differs from the number that clients use.
+    // Log the shard number that operators see. After a reshard, that number differs from `sentTo`,
+    // the number by which the client addressed the shard.
     const moved = key === undefined ? undefined : positionOf(this.#routes?.layouts(), key)
     const shard = moved ?? sentTo
     const call = { store: this.#store, function: name, shard, ms: Math.round(nowMs - beganMs) }
@@ -65,7 +69,10 @@ export class CallLog {
     this.#context.logger.warn({ alarm: 'slow', ...call, ...failure, suppressed }, 'slow call')
   }
 
-  /** Creates the histogram of a function at its first call. Returns `undefined` for an unknown function. */
+  /**
+   * Creates the histogram and log state of a function when it is first called. Returns `undefined`
+   * if the store has no such function.
+   */
   #first(name: string | undefined): Timed | undefined {
     if (name === undefined || !this.#functions.has(name)) return undefined
     const seconds = this.#context.metrics?.histogram(

@@ -1,5 +1,8 @@
-// Idempotency keys and per-user byte counts are stored in tables that release 0.4.0 cannot read, and its executor would
-// ignore an idempotency key. The host that sends a command to its shard therefore first checks that all hosts are upgraded.
+// Checks that all hosts support idempotency keys and per-user byte counts. A host makes this check
+// before it sends a command that uses either feature.
+//
+// The check protects hosts of release 0.4.0. They cannot read the tables that store this data, and
+// they would run a command without looking at its idempotency key.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { retry } from '@quorate/runtime/internal'
@@ -14,7 +17,10 @@ export class CallerSupport {
     this.#cluster = cluster as Cluster & { readonly localSets: LocalSets }
   }
 
-  /** @throws QuorateError `NOT_SUPPORTED` if a host is too old, and `UNAVAILABLE` while that is unknown */
+  /**
+   * @throws QuorateError `NOT_SUPPORTED` if a host runs a release that is too old, and
+   *   `UNAVAILABLE` if the release of a host is not known yet
+   */
   readonly check = (): void => {
     const without = this.#without()
     if (without !== undefined) throw refusalFor(without)
@@ -26,8 +32,8 @@ export class CallerSupport {
   }
 
   /**
-   * Whether all hosts support per-user byte limits. Throws `UNAVAILABLE` while a reachable host has not reported its release
-   * yet.
+   * Whether all hosts support per-user byte limits. Throws `UNAVAILABLE` if a reachable host has
+   * not reported its release yet.
    */
   isAvailable(): boolean {
     const without = this.#without()

@@ -7,16 +7,18 @@ const LENGTH_MAX = 1_024
 /** Options of `key()` and `shard()` of a custom store. */
 export interface StoreCallOptions extends CallOptions {
   /**
-   * Identifies one command, in 1 to 1,024 characters. Within the store's `idempotencyWindowMs`, by default 24 hours,
-   * a repeat gets the first response instead of running.
+   * A string of 1 to 1,024 characters that identifies one command. If the command is sent again
+   * with the same idempotency key, it does not run again, and the caller gets the first response.
+   * This holds for the store's `idempotencyWindowMs`, by default 24 hours.
    *
-   * An idempotency key belongs to its user and to the key that is called. With another command or other arguments, the
-   * call fails with `CONFLICT`. Queries ignore the option.
+   * An idempotency key is scoped to the calling user and to the store key that is called. Reusing
+   * an idempotency key with another command or other arguments fails with `CONFLICT`. Queries
+   * ignore this option.
    */
   readonly idempotencyKey?: string | undefined
 }
 
-/** @throws QuorateError `INVALID_ARGUMENT` */
+/** @throws QuorateError `INVALID_ARGUMENT` unless `key` is a string of 1 to 1,024 characters */
 export function checkedIdempotencyKey(key: unknown): string {
   if (typeof key === 'string' && key !== '' && key.length <= LENGTH_MAX) return key
   const got = typeof key === 'string' ? `${key.length} characters` : typeof key

@@ -1,4 +1,5 @@
-// Checks the definition of a custom store, so that a mistake fails when its module is imported.
+// Implements `defineStore`. It validates the definition at once, so that a mistake is reported as
+// soon as the application imports the module that defines the store.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, checkOptionNames } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
@@ -23,12 +24,16 @@ type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
   readonly migrationDefaults?: Program['migrationDefaults']
 }
 
-/** The default shard count with `perKey`. Records are distributed by key, so a store can start with enough shards for growth. */
+/**
+ * The default number of shards of a store with `perKey`. Its records are spread over the shards by
+ * key, so starting with several shards leaves room for the store to grow.
+ */
 const PER_KEY_SHARDS = 16
 
 /**
- * The bounds of `idempotencyWindowMs`. Stored responses expire at whole minutes, and a replica indexes each minute of the
- * window.
+ * The minimum and maximum of `idempotencyWindowMs`. The minimum is one minute, because stored
+ * responses expire at whole minutes. There is a maximum because a replica indexes the responses by
+ * each minute of the window.
  */
 const WINDOW_MS = { min: 60_000, max: 30 * 86_400_000 }
 
@@ -62,8 +67,8 @@ const OPTIONS: OptionNames<AnyOptions> = {
  * @typeParam Commands - the functions that change the state, by name
  * @typeParam Queries - the functions that read the state, by name
  * @displayType `(options: StoreDeclaration) => PerKeyDefinition | StoreDefinition`
- * @returns The definition, for `openStore`, `hostStore`, `connectStore` and `testStore`. The types of its clients are
- *   {@link ClientOf} and {@link HostClientOf}.
+ * @returns The definition, for `openStore`, `hostStore`, `connectStore` and `testStore`. The types
+ *   of its clients are {@link ClientOf} and {@link HostClientOf}.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid, a migration is missing, or a
  *   command or query is asynchronous.
  * @throws `TypeError` if `perKey` or `initial` is not a JSON object or array.
@@ -136,7 +141,9 @@ export function defineStore<
     commands,
     queries,
   }
-  // The spec is not enumerable. Otherwise a modified copy of the definition would silently run the original spec.
+  // Make the spec (the validated options that hosts actually run) non-enumerable. If it were
+  // enumerable, a modified copy such as `{ ...definition, commands }` would be accepted as a
+  // definition, but would silently run the original commands.
   return Object.freeze(Object.defineProperty(definition, SPEC, { value: spec })) as never
 }
 
@@ -195,7 +202,10 @@ function versionedProgram(options: AnyOptions): Program {
   }
 }
 
-/** Rejects unknown names in `internal`. A misspelt name would leave the intended function open to remote callers. */
+/**
+ * Rejects unknown names in `internal`. A misspelt name would leave the intended function open to
+ * remote callers.
+ */
 function checkInternal(internal: unknown, functions: Functions): void {
   if (!Array.isArray(internal))
     throw invalid('internal must be an array of command and query names')
@@ -219,8 +229,9 @@ function migrationOptions({
 }
 
 /**
- * Requires a migration for each version. Without one, an old state, such as that of a backup, would silently get the new
- * version number without being converted.
+ * Checks that each version from 2 on has a migration or an explicit `null`. If a migration were
+ * missing, an old state, such as one restored from a backup, would silently get the new version
+ * number without being converted.
  */
 function checkMigrations(version: number, migrations: Program['migrations']): void {
   for (let each = 2; each <= version; each++) {

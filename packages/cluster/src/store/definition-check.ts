@@ -1,9 +1,15 @@
-// Compares the definition of a custom store with its stored data: form, shards and partitioner in the shard map, and the version in
-// each replica.
+// Checks that the definition of a custom store agrees with the store's existing data. The form
+// (`initial` or `perKey`), the number of shards and the partitioner are compared with the shard
+// map. The version is compared with the state of each local replica.
 //
-// Only a shard map that a quorum has confirmed can refuse a start. The local copy may still list a store that was deleted, and
-// a host that refused to start would never learn of that. A conflict that arises after the start only fails readiness and health: a
-// deployment may change a store that was never called, and its first call on one new host must not stop all old hosts.
+// A conflict with the shard map stops a host from starting only if a quorum has confirmed the map.
+// The host's local copy may still list a store that was deleted, and a host that refused to start
+// would never learn of the deletion.
+//
+// A conflict that arises after the start fails the readiness and health checks, but does not stop
+// the host. This can happen when a deployment changes a store that has never been called: the first
+// call on an updated host creates the store with the new definition, and that must not stop all the
+// hosts that still run the old definition.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Unsubscribe } from '@quorate/core'
 import { addHealthCheck, includingProvisional } from '@quorate/runtime/internal'
@@ -22,22 +28,25 @@ import { markedForm, protocolOf } from './form-protocol.ts'
 interface CheckContext {
   readonly cluster: Cluster
   readonly spec: StoreSpec
-  /** The fingerprint of the definition's partitioner, as it is stored. */
+  /** The fingerprint of the definition's partitioner, as the shard map would store it. */
   readonly hashing: number
-  /** The store's set in this host's copy of the shard map. */
+  /**
+   * Returns the store's shard set, which is the store's entry in this host's copy of the shard map.
+   * Returns `undefined` if the map has no such entry.
+   */
   stored(): ShardSet | undefined
   layouts(): Layouts | undefined
   readonly onConflict: ((error: QuorateError) => void) | undefined
 }
 
-/** What the shard map records of a definition. */
+/** The parts of a definition that the shard map records with the store's shard set. */
 type StoreSettings = { readonly hashing: number; readonly perKey?: true }
 
-/** The check of one custom store on one host. */
+/** Checks the definition of one custom store on one host. */
 export class DefinitionCheck {
   readonly #context: CheckContext
   #subscriptions: readonly (Unsubscribe | undefined)[] = []
-  /** Whether a confirmed shard map has agreed with the definition. */
+  /** Whether the definition has ever agreed with a shard map that a quorum had confirmed. */
   #hasPassed = false
   #hasReported = false
   #hasSameHash: boolean | undefined
@@ -47,13 +56,13 @@ export class DefinitionCheck {
     this.#context = context
   }
 
-  /** The settings of a new set. */
+  /** The settings to record in the shard map when the store's shard set is created. */
   get settings(): StoreSettings {
     const { hashing, spec } = this.#context
     return { hashing, ...protocolOf(spec).mark }
   }
 
-  /** Follows the shard map until {@link DefinitionCheck.close}. */
+  /** Checks the definition at each change of the shard map, until {@link DefinitionCheck.close}. */
   start(): void {
     const { cluster } = this.#context
     const check = (): Obstacle | undefined => {
@@ -73,7 +82,10 @@ export class DefinitionCheck {
     this.#subscriptions = []
   }
 
-  /** Reports a database that the store cannot use in the same way as a definition conflict at startup. */
+  /**
+   * Reports that the store cannot use its database. The error is handled like a definition conflict
+   * at startup, so calls fail and the host is asked to stop.
+   */
   refuse(cause: unknown): void {
     this.#refusal = isQuorateError(cause)
       ? cause
@@ -85,25 +97,30 @@ export class DefinitionCheck {
     return this.#conflictWith(set) === undefined
   }
 
-  /** @throws QuorateError `INVALID_OPTIONS` if the definition would send keys to the wrong shards of `set` */
+  /** @throws QuorateError `INVALID_OPTIONS` if the definition conflicts with the stored `set` */
   beforeCall(set: ShardSet): void {
     const conflict = this.#conflictWith(set)
     if (conflict !== undefined) throw conflict
   }
 
   /**
-   * Until the definition has passed the check, refuses to open a shard that conflicts with it. A release that is about to be
-   * refused must not migrate a shard, because that would prevent a rollback.
+   * Called before a shard opens. Throws if the definition conflicts with `set` and has never passed
+   * the check. In that case the host may be about to refuse to start, so it must not open the
+   * shard: opening could migrate the shard's state, which would make a rollback impossible.
    */
   beforeOpen(set: ShardSet): void {
     if (!this.#hasPassed) this.beforeCall(set)
   }
 
   /**
-   * Fails the strict check until a replica has caught up, and permanently if its state was already migrated beyond the definition.
+   * Checks that the state of a local replica is not newer than the definition. The host's strict
+   * readiness check fails until the replica has caught up with its leader. It fails permanently if
+   * the state has already been migrated to a later version than the definition has.
    *
-   * Such a host keeps running, because it may be an old host that has crashed during a deployment. It forwards calls to the new
-   * hosts, so a rollback must not go on to replace those.
+   * A host with an outdated definition keeps running, unless it is the cluster's only host. It may
+   * simply have restarted with the old code during a deployment, and it can forward calls to the
+   * hosts with the new code. If the operator is rolling back instead, the failing readiness check
+   * stops the rollback before it replaces those remaining hosts.
    */
   watchReplica({ replica, program }: StoreShard): Unsubscribe {
     const { cluster, spec } = this.#context
@@ -141,7 +158,10 @@ export class DefinitionCheck {
     }
   }
 
-  /** Reports a conflict in `health()` with the existing code `NOT_OPEN`, because programs may handle the codes exhaustively. */
+  /**
+   * Reports a conflict in `health()`. It uses the code `NOT_OPEN` instead of a code of its own,
+   * because an additional code could break applications that handle every code exhaustively.
+   */
   #showInHealth(check: () => Obstacle | undefined): Unsubscribe {
     return addHealthCheck(this.#context.cluster.host.clock, () => {
       const obstacle = check()
@@ -170,8 +190,9 @@ export class DefinitionCheck {
   }
 
   /**
-   * Whether the definition fits a resharded store; `undefined` if the store was never resharded. The shard map then
-   * determines the number of shards, so only the hash function is compared.
+   * Whether the definition fits a store that has been resharded, or `undefined` if the store was
+   * never resharded. After a reshard, the shard map determines the number of shards, so only the
+   * hash function is compared.
    */
   #fitsReshards(): boolean | undefined {
     const { hash } = this.#context.layouts() ?? {}

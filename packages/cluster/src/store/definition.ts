@@ -1,25 +1,29 @@
-// The public types with which an application defines a custom store, and that its functions get as `this`.
+// The public types for defining a custom store, including the types of `this` in its functions.
 import type { Partitioner } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 
-/** `this` in a query. */
+/** The type of `this` in a query. */
 export interface QueryContext {
-  /** The remote caller's user name. `undefined` for a call on a host, and in a cluster without users. */
+  /**
+   * The remote caller's user name. It is `undefined` if the call was made on a host, or if the
+   * cluster has no users.
+   */
   readonly user: string | undefined
 }
 
 /**
- * `this` in a command.
+ * The type of `this` in a command.
  *
- * In the command of a timer, `user` is the caller who scheduled it.
+ * If a timer runs the command, `user` is the caller who scheduled the timer.
  */
 export interface CommandContext extends QueryContext {
-  /** The time that a majority of the hosts agree on, in milliseconds since 1970. */
+  /** Returns the cluster time (the median of the hosts' clocks), in milliseconds since 1970. */
   now(): number
   /**
-   * Sets a durable timer that runs a command on this shard once, at the earliest after `delayMs`.
+   * Sets a durable timer that runs a command on this shard once, no earlier than `delayMs` from
+   * now.
    *
-   * It replaces the shard's timer with the same `id`.
+   * If the shard already has a timer with this `id`, the new timer replaces it.
    */
   schedule(id: string, delayMs: number, command: string, ...args: unknown[]): void
   /** Deletes a timer of this shard, and returns whether it existed. */
@@ -29,14 +33,20 @@ export interface CommandContext extends QueryContext {
 /**
  * A [Standard Schema](https://standardschema.dev), such as one of Zod, Valibot or ArkType.
  *
- * It must be synchronous, which Yup's schemas never are.
+ * The schema must validate synchronously. Yup's schemas are always asynchronous, so they cannot be
+ * used.
  */
 export interface ArgumentSchema {
-  /** The property by which schema libraries implement the standard. */
+  /** The property that the Standard Schema specification requires every schema to have. */
   readonly '~standard': Readonly<Record<'validate', (value: unknown) => unknown>>
 }
 
-/** Changes a state in place. Its type is an earlier version's, which the definition does not know: annotate it to have it checked. */
+/**
+ * A function that converts the previous version's state by changing it in place.
+ *
+ * The parameter has the type `any`, because the definition does not know the types of earlier
+ * versions. Annotate the parameter to have TypeScript check the function.
+ */
 // oxlint-disable-next-line typescript/no-explicit-any -- any other type would refuse a renamed field
 export type Migration = (state: any) => void
 
@@ -59,13 +69,15 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    */
   readonly version?: number | undefined
   /**
-   * The number of shards at the first call. Later, only `admin.reshard` changes it, for a store with `perKey`.
+   * The number of shards, which are created at the first call to the store.
+   *
+   * Afterwards, only `admin.reshard` can change the number, and only for a store with `perKey`.
    *
    * @defaultValue `16` with `perKey`, `1` with `initial`
    */
   readonly shards?: number | undefined
   /**
-   * Maps keys to shards, instead of `shards`.
+   * Maps keys to shards. Pass either this option or `shards`, not both.
    *
    * @defaultValue `hashRing({ members: [], shards })`
    */
@@ -73,21 +85,25 @@ export interface DefineStoreOptions<State, Commands, Queries> {
   /**
    * The state of a new shard: a JSON object or array.
    *
-   * Fields that a later release adds are added to existing shards.
+   * If you add a field here later, existing shards get the field too.
    */
   readonly initial: State
   /**
-   * For each version from 2 to `version`, a function that changes the previous version's state in
-   * place, or `null` if the state stays as it is.
+   * The migration to each version from 2 to `version`.
    *
-   * It takes effect once per shard, when a majority of the shard's voters runs the new version.
+   * A migration is a function that changes the previous version's state in place, or `null` if the
+   * state needs no change.
+   *
+   * A migration takes effect once per shard, when a majority of the shard's voters runs the new
+   * version.
    */
   readonly migrations?: Readonly<Record<number, Migration | null>> | undefined
   /**
    * Synchronous functions that change the state in place.
    *
-   * They may use clocks and random values. One host runs a command, possibly more than once, and
-   * the changes of one run are replicated. If a command throws, it changes nothing.
+   * Commands may read the clock and use random values, because a command runs on one host and only
+   * its changes are replicated. A command may run more than once, but only one run takes effect. If
+   * a command throws, it changes nothing.
    */
   readonly commands: Commands & ThisType<CommandContext>
   /** Synchronous functions that read the state. */
@@ -98,14 +114,15 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    * Each function receives the outputs of its schemas. Calls with invalid arguments fail with
    * `INVALID_ARGUMENT`.
    *
-   * Only with `perKey` does TypeScript compare the schemas with the parameters, and give callers the
-   * schemas' input types. Otherwise use schemas whose input and output have the same JSON type.
+   * In a store with `perKey`, TypeScript checks the schemas against the function's parameters, and
+   * callers pass the schemas' input types. In a store with `initial`, TypeScript does neither, so
+   * use schemas whose input and output have the same JSON type.
    *
    * @defaultValue Any JSON values are accepted.
    */
   readonly schemas?: Readonly<Record<string, readonly ArgumentSchema[]>> | undefined
   /**
-   * Replication factor of the store, fixed at the first call.
+   * Replication factor of the store. It is fixed when the first call creates the shards.
    *
    * @defaultValue The store follows the cluster's replication factor.
    */
@@ -117,15 +134,17 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    */
   readonly snapshots?: SnapshotPolicy | undefined
   /**
-   * Time limit of a command, timer or query with its schemas, in milliseconds: at least 250, or `Infinity` to never stop one.
+   * Time limit for one run of a command, timer or query, in milliseconds.
    *
-   * A function that exceeds it changes nothing, and fails with `LIMIT_EXCEEDED`.
+   * The limit includes argument validation. It must be at least 250, or `Infinity` for no limit.
+   *
+   * A function that exceeds the limit changes nothing, and fails with `LIMIT_EXCEEDED`.
    *
    * @defaultValue `90_000`
    */
   readonly functionTimeoutMs?: number | undefined
   /**
-   * Time limit of a migration function, like `functionTimeoutMs`.
+   * Time limit of a migration function, in milliseconds. It works like `functionTimeoutMs`.
    *
    * @defaultValue `3_600_000`
    */
@@ -133,7 +152,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
 }
 
 /**
- * A custom store, for hosts to run and for clients to call.
+ * The definition of a custom store. Hosts use it to run the store, and clients to call it.
  *
  * @typeParam Commands - the functions that change the state of a shard, by name
  * @typeParam Queries - the functions that read the state of a shard, by name
@@ -152,10 +171,10 @@ export interface StoreDefinition<
   readonly version: number
   /** The number of shards. */
   readonly shards: number
-  /** The commands, as given. */
+  /** The commands that were passed to `defineStore`. */
   readonly commands: Commands
-  /** The queries, as given. */
+  /** The queries that were passed to `defineStore`. */
   readonly queries: Queries
-  /** Exists only for the compiler. */
+  /** Carries type parameters for the compiler. The property does not exist at run time. */
   readonly '~types'?: readonly [Internal, Tasks]
 }

@@ -1,31 +1,39 @@
-// How the form of a store, `initial` or `perKey`, shows in calls, in the shard map and in backups.
-// The engine has the behaviour of each form, which clients must not load; see `StateForm`.
+// A store has one of two forms: with `initial` it has one state per shard, and with `perKey` it has
+// one record per key. This file describes how the form affects calls, the shard map and backups.
+//
+// How each form stores its state is implemented separately, by `StateForm` of the runtime, because
+// clients must not load that code.
 import { QuorateError } from '@quorate/core'
 import type { Program } from '@quorate/runtime/internal'
 import { TAGS } from './tags.ts'
 import { KEY_BYTES_MAX, isCallKey } from '@quorate/runtime/internal'
 
 interface FormProtocol {
-  /** The fields that record the form in the shard map and in a store's description. */
+  /** The fields that identify the form in the shard map and in the description sent to clients. */
   readonly mark: { readonly perKey?: true }
-  /** Whether each key is stored by itself, so that keys can be listed, counted, watched and repartitioned. */
+  /**
+   * Whether each key has its own record. Only then can keys be listed, counted, watched and moved
+   * to other shards.
+   */
   readonly hasRecords: boolean
-  /** The key that a command carries to its shard, where functions read it as `this.key`. */
+  /** Returns the key to send with a command. The command reads it as `this.key`. */
   callKey(flatKey: unknown): string | undefined
-  /** The key that a query carries. Throws if a call needs a key, and has none. */
+  /** Returns the key to send with a query. Throws if the form requires a key and none is given. */
   queryKey(callKey: string | undefined): string | undefined
-  /** The fingerprint of a partitioner in the shard map and in backups. */
+  /** Converts a partitioner's fingerprint to the value stored in the shard map and in backups. */
   storedHashing(fingerprint: number): number
-  /** The tags that hosts put before each request that they send to each other. */
+  /** The tag bytes that a host puts before each request that it sends to a shard of the store. */
   readonly wrapper: readonly number[]
 }
 
 const initial: FormProtocol = {
   mark: {},
   hasRecords: false,
-  // Bytes and long strings are accepted, but only select the shard.
+  // A binary key or an overlong string is accepted, but it only selects the shard, and is not sent
+  // with the command.
   callKey: (key) => (isCallKey(key) ? key : undefined),
-  // Queries carry no key, so that equal subscriptions to a shard share one run and its memory.
+  // Queries are sent without a key. Subscriptions with the same query and arguments on one shard
+  // are then identical, and can share one run of the query and one copy of its result.
   queryKey: () => undefined,
   storedHashing: (fingerprint) => fingerprint,
   wrapper: [],
@@ -47,12 +55,13 @@ const perKey: FormProtocol = {
       'a call to a store with perKey must have a key: use key(), or keys() to list the keys'
     throw new QuorateError('INVALID_ARGUMENT', message)
   },
-  // The fingerprint is inverted, because release 0.3.0 does not compare the form. That release sees a different partitioner,
-  // and so neither calls the store nor restores its backup.
+  // Invert the fingerprint to keep out hosts of release 0.3.0, which do not check the form. To such
+  // a host, the store appears to have a different partitioner, so the host neither calls the store
+  // nor restores its backup.
   storedHashing: (fingerprint) => ~fingerprint >>> 0,
-  // A host of release 0.3.0 opens the shards of any store that has the same name as one of its own. As the leader of an
-  // unused shard, it would run the request and initialize the shard with its `initial`. The wrapper makes it refuse the
-  // request.
+  // The extra tag makes a host of release 0.3.0 refuse the request. Such a host opens the shards of
+  // any store whose name it knows, whatever the form. If it led a shard that is still unused, it
+  // would otherwise run the request and initialize the shard from its own `initial`.
   wrapper: [TAGS.records],
 }
 
@@ -60,7 +69,7 @@ export function protocolOf(spec: { readonly program: Pick<Program, 'form'> }): F
   return spec.program.form === 'perKey' ? perKey : initial
 }
 
-/** The form that a {@link FormProtocol.mark} names. */
+/** Returns the form that a {@link FormProtocol.mark} stands for. */
 export function markedForm(mark: { readonly perKey?: boolean | undefined }): Program['form'] {
   return mark.perKey === true ? 'perKey' : 'initial'
 }

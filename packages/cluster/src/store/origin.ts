@@ -1,10 +1,13 @@
-// Records which code has created a definition, so that hot reload can tell an edit from another definition of the same name.
+// Records where in the source code a store was defined. Hot reload uses this to distinguish an
+// edited definition from an unrelated definition that has the same name.
 
-/** One call on the way from a module's top level to `defineStore`. */
+/** One frame of the call stack between a module's top level and `defineStore`. */
 export interface OriginFrame {
-  /** Without the query that a development server adds to reload the file. */
+  /** The file's path or URL, without the query string that a development server adds on reload. */
   readonly file: string
-  /** The hash of the file's source text, and the place of the call in it. Only V8 reports them. */
+  /**
+   * The hash of the file's source text, and the call's offset in that text. Only V8 reports them.
+   */
   readonly place?: { readonly hash: string; readonly offset: number }
 }
 
@@ -22,13 +25,19 @@ interface NodeProcess {
 
 type Trace = (callee: object) => readonly CallSite[] | string
 
-/** Code that captures call sites. It runs in a separate VM context, so the application's `Error` is not modified. */
+/**
+ * Code that captures call sites. It runs in a separate VM context, so the application's `Error` is
+ * not modified.
+ */
 const TRACE = `Error.prepareStackTrace = (_, sites) => sites;
 (callee) => { const holder = {}; Error.captureStackTrace(holder, callee); return holder.stack }`
 
 let trace: Trace | undefined
 
-/** The calls that have led to `callee`, innermost first. Empty in production, in browsers, and if the platform hides them. */
+/**
+ * Returns the stack frames that led to the call of `callee`, innermost first. The result is empty
+ * in production, in browsers, and on platforms that do not expose the stack.
+ */
 export function originOf(callee: object): readonly OriginFrame[] {
   try {
     // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
@@ -52,10 +61,17 @@ export function originOf(callee: object): readonly OriginFrame[] {
 }
 
 const RANKED_MAX = 1_024
-/** For each name and version of the source text, the offsets of the calls that have defined a store. */
+/**
+ * The calls that have defined a store, in the order in which they first ran. The key consists of
+ * the store's name and the source files with their hashes. A call is identified by its offsets.
+ */
 const callsBySource = new Map<string, string[]>()
 
-/** How many other calls in the same source text have defined a store of this name before. An edit moves the calls, but keeps their order. */
+/**
+ * Returns the rank of a definition: how many other calls in the same source text defined a store of
+ * this name before it. Hot reload identifies a definition by its rank, because editing a file
+ * changes the offsets of its calls but keeps their order.
+ */
 export function rankOf(name: string, origin: readonly OriginFrame[]): number {
   if (origin.length === 0) return 0
   const source = [name, ...origin.map(({ file, place }) => `${file} ${place?.hash}`)].join()

@@ -1,5 +1,6 @@
-// Lets a restore replace the state of a running shard. A snapshot travels through the log in pages, and every replica
-// switches to it at the same entry.
+// Lets a restore from a backup replace the state of a running shard. The backup's snapshot is
+// uploaded through the shard's log, one page per entry, and each replica stages (buffers) the
+// pages. A final commit entry makes every replica switch to the snapshot at the same log index.
 import { QuorateError } from '@quorate/core'
 import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
 import { inMemory } from '@quorate/runtime/internal'
@@ -9,15 +10,21 @@ import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
 import { TAGS } from './tags.ts'
 
-/** A log entry of a restore; each is safe to repeat. Its result is the JSON of an error message, or of `null`. */
+/**
+ * One step of a restore, as a log entry. Every step is safe to retry. The result of a step is JSON:
+ * an error message, or `null` on success.
+ */
 export interface RestoreStep {
   readonly op: 'stage' | 'commit' | 'discard'
-  /** Identifies the upload. Page 0 of another upload replaces it. */
+  /** Identifies the upload. Staging page 0 of a different upload discards the pages of this one. */
   readonly upload: string
-  /** The number of pages before this step. */
+  /** The number of pages that were staged before this step. */
   readonly page: number
   readonly data?: Uint8Array | undefined
-  /** The ranges of pages that a commit leaves out. Only for stores with `perKey`, because release 0.3.0 ignores it. */
+  /**
+   * The ranges of staged pages that a commit leaves out. Release 0.3.0 ignores this field, so it is
+   * used only for stores with `perKey`, which that release does not support.
+   */
   readonly skipped?: readonly (readonly [from: number, until: number])[] | undefined
 }
 
@@ -29,17 +36,23 @@ interface Header {
 }
 
 interface Hooks {
-  /** Where the pages of an upload wait. Default: in memory. */
+  /** Creates the storage for the staged pages of an upload. By default, they are kept in memory. */
   newPages?(): StagedPages
-  /** Gets the index of the entry that has replaced the state. */
+  /** Called after a restore has replaced the state, with the log index of the commit entry. */
   onRestored(index: LogIndex): void
-  /** Whether a reshard has sealed the shard, or is still filling it. */
+  /**
+   * Whether a reshard has sealed the shard (stopped it from serving, to hand its records over to
+   * new shards), or is still copying records into it.
+   */
   isResharded?(): boolean
-  /** Applies a mark, the log entry at which replicas take a digest, and returns its result. */
+  /**
+   * Applies a mark, and returns the entry's result. A mark is a log entry at which the replicas
+   * compute a digest of their state, so that they can be compared.
+   */
   onMark(index: LogIndex, token: Uint8Array): Uint8Array
 }
 
-/** The state machine of a shard of a custom store. */
+/** Creates the state machine of a custom store's shard, by adding restore support to `machine`. */
 export function restorableProgram(
   machine: ProgramMachine,
   onMark: Hooks['onMark'],
@@ -52,7 +65,10 @@ export function restorableProgram(
   })
 }
 
-/** Wraps a state machine whose `restore` is atomic, and leaves the state unchanged if it throws. */
+/**
+ * Adds restores through the log to another state machine. The `restore` method of the inner machine
+ * must be atomic: if it throws, the state must be unchanged.
+ */
 export class RestorableMachine implements Restorable {
   readonly restoresAtomically: boolean = true
   /** Whether a command or restore was ever applied. */
@@ -136,7 +152,8 @@ export class RestorableMachine implements Restorable {
     try {
       await this.#inner.restore(concatenated(pages))
     } catch {
-      // Throwing would stop every replica, also at each replay of this entry.
+      // Return the error as the entry's result. Throwing would stop every replica, and would stop
+      // it again each time it replayed this entry.
       return 'the snapshot is damaged or comes from a newer release'
     }
     this.#hooks.onRestored(index)
@@ -172,7 +189,10 @@ export class RestorableMachine implements Restorable {
   }
 }
 
-/** Iterates over the pages that are staged now, except those in `skipped`. Each page is read lazily. */
+/**
+ * Iterates over the pages that are staged at the time of the call, except the ranges in `skipped`.
+ * Each page is read only when the iteration reaches it.
+ */
 function listed(pages: StagedPages, skipped: RestoreStep['skipped'] = []): Iterable<Uint8Array> {
   const { length } = pages
   return (function* () {

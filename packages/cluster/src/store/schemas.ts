@@ -1,4 +1,5 @@
-// Validates the arguments of commands and queries by Standard Schemas, on the host that runs the function.
+// Validates the arguments of commands and queries with Standard Schemas (such as those of Zod).
+// Validation happens on the host that runs the function.
 import { QuorateError } from '@quorate/core'
 import type { Functions } from '@quorate/runtime/internal'
 import { issuePath, validateSync } from '../standard-schema.ts'
@@ -6,7 +7,10 @@ import type { ArgumentSchema } from './definition.ts'
 
 type Schemas = Readonly<Record<string, readonly ArgumentSchema[]>>
 
-/** Validates the option `schemas`. It rejects unknown names, because a misspelt name would leave its function unchecked. */
+/**
+ * Validates the `schemas` option. Unknown function names are rejected, because a misspelt name
+ * would leave the arguments of the intended function unchecked.
+ */
 export function checkSchemas(schemas: Schemas, functions: Functions): void {
   const isSchema = (one: Partial<ArgumentSchema> | undefined): boolean =>
     typeof one?.['~standard']?.validate === 'function'
@@ -17,7 +21,10 @@ export function checkSchemas(schemas: Schemas, functions: Functions): void {
   }
 }
 
-/** The outputs of a function's schemas, or its arguments if it has none. */
+/**
+ * Validates the arguments of the function `name`, and returns the outputs of its schemas. If the
+ * function has no schemas, returns the arguments unchanged.
+ */
 export function validated(all: Schemas, name: string, args: unknown[]): unknown[] {
   const schemas = Object.hasOwn(all, name) ? all[name] : undefined
   if (schemas === undefined) return args

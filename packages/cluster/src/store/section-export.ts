@@ -1,7 +1,8 @@
-// Exports the snapshots in a store's backup section.
+// Exports the snapshots of a store's shards into the store's section of a backup.
 //
-// A backup has the shards that the store had when it began, and never waits for a reshard. If a shard has been replaced
-// meanwhile, its snapshot is put together from the records of the shards that serve its keys now.
+// A backup contains the shards that the store had when the backup began, and never waits for a
+// reshard to finish. If a reshard replaces one of those shards during the backup, the old shard's
+// snapshot is assembled from the records of the shards that have taken over its keys.
 import { encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { Repartition, isMovedError } from '@quorate/runtime/internal'
@@ -29,12 +30,14 @@ const REPLICA_LOST = new Set([
   'ABORTED',
 ])
 
-/** What a backup records of one snapshot. */
+/** The metadata that a backup records about one shard's snapshot. */
 export interface Exported extends Pick<ShardDescription, 'version' | 'hasCallers'> {
   readonly bytes: number
-  /** `NaN` if the count is unknown, since a host of release 0.4.0 reports none. */
+  /**
+   * The number of stored records, or `NaN` if unknown. A host of release 0.4.0 does not report it.
+   */
   readonly records: number
-  /** The bytes that count against the quota. */
+  /** The size of the shard's state as the quota counts it, in bytes. */
   readonly size: number
 }
 
@@ -60,7 +63,10 @@ export async function describeShard(
   ) as ShardDescription
 }
 
-/** Yields the records of the section for shard `index` of `shards`. */
+/**
+ * Yields the snapshot of one shard, framed as described at `RECORDS`. `index` is the shard's
+ * number, and `shards` is the number of shards that the store had when the backup began.
+ */
 export async function* exportShard(
   store: StoreAccess,
   index: ShardId,
@@ -117,12 +123,18 @@ async function* snapshotOf(
     store.cluster.host.limits.commandBytesMax,
   )
   const { counts } = yield* replica.export(options)
-  // Describe the shard after the snapshot, because a migration or a seal may have happened just before the snapshot.
+  // Fetch the shard's description after the snapshot, not before. A migration or a reshard may have
+  // changed the shard just before the snapshot was taken, and an earlier description would miss
+  // that change.
   const { version, hasCallers, bytes: size = 0 } = await describeShard(store, shard, options)
   return { version, hasCallers, size, records: counts['records'] ?? Number.NaN }
 }
 
-/** Builds a snapshot of shard `index` of `shards` by selecting its keys from snapshots that may also contain other keys. */
+/**
+ * Rebuilds the snapshot of a shard that a reshard has replaced. It reads the `snapshots` of the
+ * current shards, and keeps only the keys that belong to shard `index` when the store is divided
+ * into `shards` shards.
+ */
 async function* combined(
   snapshots: readonly Snapshot[],
   { hash }: Layouts,

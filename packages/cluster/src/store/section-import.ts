@@ -1,4 +1,6 @@
-// Imports the snapshots in a store's backup section: each into its own shard, or record by record into other shards.
+// Imports the shard snapshots from a store's section of a backup. If the store is sharded as it was
+// in the backup, each snapshot is restored whole. Otherwise each key is sent to the shard that it
+// belongs to.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { Repartition, isMovedError } from '@quorate/runtime/internal'
@@ -6,18 +8,27 @@ import type { ShardUpload } from './shard-upload.ts'
 import type { StoreSpec } from './spec.ts'
 
 /**
- * The first byte of a record of the section. A snapshot without an `end` is superseded by the next `begin`. The section of a
- * store with `perKey` starts with its `layout`, because an import does not get the manifest.
+ * A store's backup section is a sequence of binary records, whose first byte is one of these types.
+ * Each snapshot consists of a `begin`, any number of `data` records, and an `end`. A snapshot
+ * without an `end` was interrupted, and the next `begin` starts that shard's snapshot again.
+ *
+ * The section of a store with `perKey` starts with a `layout` record, which holds the number of
+ * shards and the partitioner's fingerprint. The manifest has these too, but an import is not given
+ * the manifest.
  */
 export const RECORDS = { begin: 0, data: 1, end: 2, layout: 3 } as const
-/** The maximum number of buffered characters, for all shards together. */
+/**
+ * The number of characters that an import buffers for all shards together before it uploads them.
+ */
 const BUFFER_LENGTH_MAX = 4_194_304
 const PARALLEL_SHARDS = 16
 
 type Records = AsyncIterable<Uint8Array>
 type Open = (shard: ShardId) => ShardUpload
 
-/** Restores each snapshot as it is, with its sessions. */
+/**
+ * Restores each snapshot unchanged, including its client sessions, into the shard of that number.
+ */
 export async function importSnapshots(records: Records, open: Open): Promise<void> {
   let shard = 0
   let upload: ShardUpload | undefined
@@ -35,7 +46,10 @@ export async function importSnapshots(records: Records, open: Open): Promise<voi
   }
 }
 
-/** Restores each key into the shard that `partitioner` gives it. No shard changes until all have their keys. */
+/**
+ * Restores each key into the shard that `partitioner` assigns to it. All keys are uploaded before
+ * the first shard commits its new state.
+ */
 export async function importRepartitioned(
   records: Records,
   partitioner: StoreSpec['partitioner'],
@@ -56,14 +70,18 @@ export async function importRepartitioned(
     }
     const lastLine = encodeUtf8(repartition.lastLine())
     await inGroups(uploads, (upload) => upload.write(lastLine))
-    // Commit one shard at a time, because a replica holds both its old and its new state during a commit.
+    // Commit one shard at a time, because a replica holds both its old and its new state during a
+    // commit.
     for (const upload of uploads) await upload.commit()
   } finally {
     await Promise.all(uploads.map((upload) => upload.close()))
   }
 }
 
-/** The bytes that each shard would count against the quota after {@link importRepartitioned}. */
+/**
+ * Returns the size that each shard would have after {@link importRepartitioned}, in bytes as the
+ * quota counts them.
+ */
 export async function repartitionedSizes(
   records: Records,
   partitioner: StoreSpec['partitioner'],
@@ -83,8 +101,9 @@ function feed(repartition: Repartition, record: Uint8Array): void {
 }
 
 /**
- * Runs the items concurrently, one group at a time. After a failure, it waits for the rest of the group, so that no page is
- * staged after its upload was discarded.
+ * Calls `run` for each item, concurrently in groups of `PARALLEL_SHARDS`. If a call fails, the rest
+ * of its group is awaited before the error is thrown. The caller may discard its uploads after an
+ * error, and a call that was still running could then stage another page.
  */
 export async function inGroups<T>(
   items: readonly T[],
@@ -95,8 +114,9 @@ export async function inGroups<T>(
     const failures = (await Promise.allSettled(running)).flatMap((end) =>
       end.status === 'rejected' ? [end.reason as Error] : [],
     )
-    // Prefer any other error to that of a sealed shard, because the caller may retry after the latter and would miss the
-    // failure.
+    // A "moved" error means that a reshard has replaced the shard, and the caller may react to it
+    // by retrying. If there is also a different error, throw that error, so that the retry does not
+    // hide it.
     const failure = failures.find((error) => !isMovedError(error)) ?? failures[0]
     if (failure !== undefined) throw failure
   }

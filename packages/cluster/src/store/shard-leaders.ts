@@ -1,5 +1,6 @@
-// Takes the requests of a host to the leaders of a store's shards. The commands and queries of a session stay text, and
-// reach a leader on this host by a function call.
+// Routes a host's requests to the leaders of a store's shards. If this host leads the shard,
+// commands and queries are passed to the leader as strings in a direct function call, without being
+// encoded as bytes.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -15,7 +16,10 @@ import type { StoreSpec } from './spec.ts'
 import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged, taggedText } from './tags.ts'
 
-/** The handle of a store's kind, with the non-public members of `RegisteredKind`. They take shard numbers of the shard map. */
+/**
+ * The handle that `cluster.register` returns for a store, extended with non-public methods of
+ * `RegisteredKind`. These methods identify a shard by its number in the shard map.
+ */
 export interface StoreHandle extends KindHandle<StoreShard> {
   serving(shard: ShardId): StoreShard | undefined
   send(shard: ShardId, payload: Uint8Array, options: SendOptions): Promise<Uint8Array>
@@ -27,14 +31,19 @@ interface LeadersContext {
   readonly spec: StoreSpec
   readonly routes: HostRoutes
   handle(): StoreHandle
-  /** The store's first set, which the first call creates. Throws if the definition does not fit it. */
+  /**
+   * Returns the store's original shard set, and creates it at the first call. Throws if the
+   * definition conflicts with the set.
+   */
   set(options: CallOptions): Promise<ShardSet>
 }
 
 export class ShardLeaders {
   readonly #context: LeadersContext
   readonly #wrapper: readonly number[]
-  /** The last map that has agreed with the definition. */
+  /**
+   * The most recent shard map that was checked against the store's definition and agreed with it.
+   */
   #checked: ShardMap | undefined
 
   constructor(context: LeadersContext) {
@@ -42,7 +51,10 @@ export class ShardLeaders {
     this.#wrapper = protocolOf(context.spec).wrapper
   }
 
-  /** Delivers the requests of a session at most once. A message for another host waits for a leader until its timeout. */
+  /**
+   * Delivers a batch of a client session's requests to the shard's leader, at most once. If the
+   * shard has no leader, the batch waits for one until its timeout.
+   */
   async commands(
     shard: ShardId,
     requests: readonly string[],
@@ -55,8 +67,10 @@ export class ShardLeaders {
     const local = handle().serving(number)
     if (local?.program.isLeader)
       return await askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
-    // A leader of release 0.2.0 would log a `command` for replay. It refuses `commands`, so stores with a context always use
-    // that tag.
+    // A store from `defineStore` (`hasContext`) uses the tag `commands` even for a single request.
+    // Its commands may be nondeterministic, so they must not run on every replica. A leader of
+    // release 0.2.0 would have every replica run a request tagged `command`, but it refuses the tag
+    // `commands`.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
     const how = { timeoutMs, signal, once: true, isResent: true }
@@ -72,9 +86,10 @@ export class ShardLeaders {
   }
 
   /**
-   * Sends any other tagged request, with retries.
+   * Sends a request that already starts with its tag, such as a backup or key listing request, and
+   * retries it if necessary.
    *
-   * @throws QuorateError `CROSS_SHARD` if a reshard has sealed the shard
+   * @throws QuorateError `CROSS_SHARD` if the shard no longer serves because a reshard replaces it
    */
   async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
     const number = this.#known(shard) ?? (await this.#find(shard, options))
@@ -95,7 +110,10 @@ export class ShardLeaders {
     return handle().send(number, message, options).then(decodeUtf8)
   }
 
-  /** The number of a shard in the map, if it exists there and the map has been checked. */
+  /**
+   * Returns the shard's number in the shard map. Returns `undefined` if the map lacks the shard, or
+   * if the current map has not been checked against the definition yet.
+   */
   #known(shard: ShardId): ShardId | undefined {
     const { routes } = this.#context
     if (this.#checked !== routes.map) return undefined
@@ -103,7 +121,11 @@ export class ShardLeaders {
     return placementOf(routes.map, number)?.voters.length ? number : undefined
   }
 
-  /** Resolves with `undefined` if a reshard has replaced and deleted the shard. */
+  /**
+   * The slow path of `#known`: creates the store if necessary, checks the definition, and resolves
+   * with the shard's number in the shard map. Resolves with `undefined` if a reshard has replaced
+   * and deleted the shard, or if the caller must choose the shard again.
+   */
   async #find(shard: ShardId, options: CallOptions): Promise<ShardId | undefined> {
     const { host, routes, set, spec } = this.#context
     const before = routes.layouts()
@@ -111,8 +133,9 @@ export class ShardLeaders {
     if (isSetShard(shard) && routes.layouts()?.layoutOf(shard) === undefined) await routes.relearn()
     const layouts = routes.layouts()
     this.#checked = routes.map
-    // The caller did not know of the reshard, and has chosen the shard by a definition that already has the new number of
-    // shards. Treat the shard as moved, so that the caller routes again.
+    // This host has only just learned that the store was resharded. The caller therefore chose one
+    // of the original shards, but did so with a definition that has a different number of shards,
+    // so the choice may be wrong. Report the shard as moved, so that the caller chooses again.
     if (
       layouts &&
       !before &&
@@ -130,7 +153,11 @@ export class ShardLeaders {
   }
 }
 
-/** The response on behalf of a deleted shard. Its sessions are gone, so it is unknown whether a call has run. */
+/**
+ * Returns the response to a request for a shard that a reshard has deleted. The shard's sessions
+ * were deleted with it, so nobody can tell whether an earlier attempt of a command has run. A
+ * command therefore gets `EXPIRED`, and any other request gets `MOVED`.
+ */
 function responseOfRetired(request: string): string {
   return (JSON.parse(request) as { readonly type: string }).type === 'call' ? EXPIRED : MOVED
 }

@@ -1,16 +1,21 @@
-// Sends the snapshot of one shard through its log during a restore, as the steps of `RestorableMachine`.
+// Uploads the snapshot of one shard during a restore. The snapshot is split into pages, which are
+// proposed to the shard's log. `RestorableMachine` applies these entries on each replica.
 import type { CallOptions } from '@quorate/core'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import { sliced } from './restorable-machine.ts'
 import type { RestoreStep } from './restorable-machine.ts'
 
 const DISCARD_TIMEOUT_MS = 2_000
-/** A commit reads the whole upload, and writes it again if the records are on disk. Its timeout allows for this rate. */
+/**
+ * The processing speed that is assumed when computing the timeout of a commit. A commit takes
+ * longer for a larger upload, because each replica reads all pages, and also writes their records
+ * to its database if it has one.
+ */
 const COMMIT_BYTES_PER_MS = 1_000
 
-/** How an upload reaches its shard. */
+/** The settings of an upload, and the function that proposes its steps to the shard. */
 export interface UploadChannel {
-  /** Differs for each upload. */
+  /** A unique ID of the upload. */
   readonly id: string
   readonly pageBytesMax: number
   readonly options: CallOptions
@@ -36,19 +41,23 @@ export class ShardUpload {
       await propose({ op: 'stage', upload: id, page: this.#pages++, data }, options)
   }
 
-  /** Protects what has been written from {@link undo}. */
+  /** Marks the pages written so far as final, so that {@link undo} does not drop them. */
   keep(): void {
     this.#keptPages = this.#pages
   }
 
-  /** Leaves out what was written since {@link keep}. Those pages are not overwritten, because a late retry could bring them back. */
+  /**
+   * Drops the pages written since the last {@link keep}, by telling the commit to skip them. Their
+   * page numbers are not reused, because a delayed retry of a dropped page could then overwrite the
+   * new page.
+   */
   undo(): void {
     if (this.#pages > this.#keptPages)
       this.#skipped = [...(this.#skipped ?? []), [this.#keptPages, this.#pages]]
     this.keep()
   }
 
-  /** Replaces the state of the shard. */
+  /** Replaces the state of the shard with the uploaded snapshot. */
   async commit(): Promise<void> {
     const { id, options, propose } = this.#channel
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
@@ -60,7 +69,10 @@ export class ShardUpload {
     this.#isCommitted = true
   }
 
-  /** Frees the pages of an unfinished upload, which would otherwise stay in memory until the next restore. Never rejects. */
+  /**
+   * Discards the upload unless it was committed. The replicas would otherwise keep its pages until
+   * the next restore. Never rejects.
+   */
   async close(): Promise<void> {
     if (this.#isCommitted || this.#pages === 0) return
     const step = { op: 'discard', upload: this.#channel.id, page: this.#pages } as const

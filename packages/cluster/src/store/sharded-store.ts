@@ -1,4 +1,5 @@
-// A custom store in one call on a host, without versions, timers or remote clients.
+// The deprecated `shardedStore`, which defines a custom store and opens it on a host in a single
+// call. Such a store has no versions, timers or remote clients.
 import type { CallOptions, Key, KeyPart, Partitioner, ShardId } from '@quorate/core'
 import { checkOptionNames, requirePart } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
@@ -20,14 +21,23 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
   Commands,
   Queries
 > {
-  /** `kv.cluster` of a managed store, or the result of `createCluster`. `undefined` is refused. */
+  /**
+   * The cluster to run on: `kv.cluster` of a managed key-value store, or the result of
+   * `createCluster`. The type allows `undefined`, but passing it throws `INVALID_OPTIONS`.
+   */
   readonly cluster: Cluster | undefined
-  /** Store name: 1 to 48 characters of `A-Z a-z 0-9 _ -`. The shard kind is `store-NAME`. */
+  /**
+   * Store name: 1 to 48 characters of `A-Z a-z 0-9 _ -`. The cluster lists the store's shards under
+   * the kind `store-NAME`.
+   */
   readonly name: string
-  /** Maps keys to shards, permanently. Its members and replicas, if it has any, are ignored. */
+  /**
+   * Maps keys to shards. The mapping must never change. If the partitioner has `members` or
+   * `replicas`, they are ignored.
+   */
   readonly partitioner: Pick<Partitioner, 'shards' | 'shardOf'>
   /**
-   * Replication factor of the store, fixed at the first call.
+   * Replication factor of the store. It is fixed when the first call creates the shards.
    *
    * @defaultValue The store follows the cluster's replication factor.
    */
@@ -39,9 +49,9 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
    */
   readonly snapshots?: SnapshotPolicy | undefined
   /**
-   * Time limit of a command or query, in milliseconds: at least 250, or `Infinity` to never stop one.
+   * Time limit of a command or query, in milliseconds: at least 250, or `Infinity` for no limit.
    *
-   * A function that exceeds it changes nothing, and fails with `LIMIT_EXCEEDED`.
+   * A function that exceeds the limit changes nothing, and fails with `LIMIT_EXCEEDED`.
    *
    * @defaultValue `90_000`
    */
@@ -49,7 +59,7 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
 }
 
 /**
- * A custom store on one host. It reaches every shard, wherever its leader is.
+ * A custom store that runs on this host. Calls reach every shard, whichever host leads the shard.
  *
  * @deprecated Use the result of {@link hostStore}.
  */
@@ -59,9 +69,9 @@ export interface ShardedStore<Functions> extends AsyncDisposable {
   /**
    * The commands and queries of the shard that holds `key`.
    *
-   * Commands run exactly once, and queries are linearizable. Calls reject with what the function
-   * throws, with `OUTCOME_UNKNOWN` if a command may have run, and with `INVALID_OPTIONS` if the
-   * store was created with another partitioner.
+   * Commands run exactly once, and queries are linearizable. If the function throws, the call
+   * rejects with that error. A call rejects with `OUTCOME_UNKNOWN` if it is unknown whether its
+   * command has run, and with `INVALID_OPTIONS` if the store was created with another partitioner.
    */
   key(key: Key | readonly KeyPart[], options?: CallOptions): Calls<Functions>
   /** Returns the commands and queries of a shard, selected by number. */
@@ -96,7 +106,8 @@ const OPTIONS: OptionNames<AnyOptions<object>> = {
  * @throws `CONFLICT` if the host already has a store of that name.
  * @throws `TypeError` if `initial` is not a JSON object or array, or a command is not a function.
  *
- * @deprecated Use {@link defineStore}, which opens the same data and adds versions, timers and remote clients.
+ * @deprecated Use {@link defineStore}, which opens the same data and adds versions, timers and
+ *   remote clients.
  */
 export async function shardedStore<
   State extends object,

@@ -1,4 +1,5 @@
-// A custom store without its types, as hosts and clients work with it.
+// The spec of a custom store: the validated, untyped form of its definition, which hosts and
+// clients use internally.
 import { QuorateError, isId } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
 import { requirePart, sharedState } from '@quorate/core/internal'
@@ -9,7 +10,10 @@ import { isRanged } from '../routing/fingerprint.ts'
 import type { StoreDefinition } from './definition.ts'
 import type { OriginFrame } from './origin.ts'
 
-/** The property of a definition that holds its spec. A program may load several copies of this package. */
+/**
+ * The property under which a definition holds its spec. It is a global symbol, because an
+ * application may load several copies of this package.
+ */
 export const SPEC: unique symbol = Symbol.for('quorate.storeSpec')
 
 export interface StoreSpec {
@@ -18,16 +22,19 @@ export interface StoreSpec {
   readonly program: Program
   readonly replicas: number | undefined
   readonly snapshots: SnapshotPolicy | undefined
-  /** Set by `withTasks`. */
+  /** The task functions and their settings. `withTasks` sets this field. */
   readonly tasks?: TaskSettings
   readonly serial?: number
-  /** Set by `defineStore`. */
+  /** Where in the source code `defineStore` was called. Hot reload uses this field. */
   readonly origin?: readonly OriginFrame[]
-  /** Tells apart the definitions of one name in one module. */
+  /** Distinguishes definitions that have the same name and are in the same module; see `rankOf`. */
   readonly rank?: number
 }
 
-/** Numbers the definitions of a process in order, so that hot reload can tell which is newer. */
+/**
+ * Returns the next serial number for a definition. The numbers increase within a process, so hot
+ * reload can tell which of two definitions is newer.
+ */
 export const nextSerial = (): number => ++sharedState('store-serial', () => ({ last: 0 })).last
 
 /** Whether a value is a result of `defineStore`. */
@@ -42,7 +49,10 @@ export function specOf(definition: unknown): StoreSpec {
   throw new QuorateError('INVALID_OPTIONS', 'a custom store must be a result of defineStore({ … })')
 }
 
-/** Validates a spec, and returns it with a serial number. `of` names the calling function in error messages. */
+/**
+ * Validates a spec, and returns it with a serial number. The parameter `of` is the name of the
+ * calling function, which error messages mention.
+ */
 export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
   const { name, partitioner, program } = spec
   const example = 'hashRing({ members: [], shards: 16 })'

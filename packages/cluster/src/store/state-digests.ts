@@ -1,10 +1,15 @@
-// The digests of a state that every replica computes at the log entries called marks, for comparisons of replicas.
+// Computes digests (hashes) of a replica's state, so that the replicas of a shard can be compared.
+// A comparison appends a special log entry, called a mark. Each replica computes its digest when it
+// applies the mark, so all digests cover the same log position.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { Clock, LogIndex, StateMachine } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
 import { inTurns } from '@quorate/runtime/internal'
 
-/** How many digests are kept. Concurrent verifications each need their own. */
+/**
+ * The number of recent digests to keep. Several comparisons can run at once, each with its own
+ * mark.
+ */
 const DIGESTS_MAX = 8
 
 export class StateDigests {
@@ -24,25 +29,29 @@ export class StateDigests {
     throw new QuorateError('COMPACTED', 'the replica got this state from another replica')
   }
 
-  /** Ends the digests that are being computed. */
+  /** Discards all digests, which also stops the computations that are still running. */
   close(): void {
     this.#digests.clear()
   }
 
-  /** Announces the token of the next periodic comparison. */
+  /** Records the token that the mark of the next periodic comparison will carry. */
   expect(token: string): void {
     this.#expected = token
   }
 
   /**
-   * Starts the digest of a mark; later entries are applied while it is computed. A mark with an unexpected token is old, and
-   * gets no digest.
+   * Applies a mark: starts to compute the digest, and returns the mark's log index as the entry's
+   * result. Later entries are applied while the computation runs.
+   *
+   * A mark with an empty token comes from an explicit verification, and always gets a digest. Any
+   * other token must be the one passed to `expect`. If it is not, the mark is an old one, for
+   * example from a replay of the log, and no digest is computed.
    */
   mark(index: LogIndex, token: string): Uint8Array {
     const result = encodeUtf8(String(index))
     if (token !== '' && token !== this.#expected) return result
     const digest = this.#digest(index)
-    // `digestAt` reports the error.
+    // Avoid an unhandled rejection. If the computation fails, `digestAt` throws the error.
     digest.catch(() => {})
     this.#digests.set(index, digest)
     if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(Math.min(...this.#digests.keys()))

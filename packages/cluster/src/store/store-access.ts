@@ -1,4 +1,5 @@
-// How the requests about a whole store, such as listings and backups, reach its shards from one host.
+// The interfaces through which store-wide operations, such as key listings and backups, reach the
+// store's shards from one host.
 import type { CallOptions, Key, ShardId } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import type { ShardCallOptions } from '../api/sets.ts'
@@ -8,36 +9,46 @@ import type { StoreSpec } from './spec.ts'
 
 type Send = (shard: ShardId, request: Uint8Array, options: ShardCallOptions) => Promise<Uint8Array>
 
-/** A store on one host. */
+/** Gives store-wide operations access to one store from this host. */
 export interface StoreAccess {
   readonly cluster: Cluster
   readonly spec: StoreSpec
   readonly routes: KeyRoutes
   /**
-   * Whether the store has been created. Call this before `send`, which would create an unused store and fix its number of
-   * shards.
+   * Whether the store's shards have been created. Check this before `send` if the store must not be
+   * created: `send` creates missing shards, which fixes the store's number of shards.
    */
   exists(options: CallOptions): Promise<boolean>
-  /** Rejects with `CROSS_SHARD` if a reshard has sealed the shard. */
+  /**
+   * Sends a request to a shard. Rejects with `CROSS_SHARD` if the shard no longer serves because a
+   * reshard replaces it.
+   */
   readonly send: Send
-  /** Rejects with `NO_SPACE` unless the shards fit with these sizes. */
+  /** Rejects with `NO_SPACE` if shards of the given sizes would exceed the quota of their hosts. */
   checkSizes(
     sizes: readonly (readonly [ShardId, bytes: number])[],
     options: CallOptions,
   ): Promise<void>
 }
 
-/** What an operator's requests about timers and records need. A test's store has no cluster. */
+/**
+ * The part of {@link StoreAccess} that admin requests about timers and records need. It requires
+ * only a clock and limits instead of a whole cluster, so that `testStore` can provide it too.
+ */
 export interface AdminAccess extends Omit<StoreAccess, 'cluster'> {
   readonly cluster: { readonly host: Pick<Cluster['host'], 'clock' | 'limits'> }
 }
 
-/** What an operator's reads need of a shard's replica. */
+/** The part of a shard's replica that admin read requests need. */
 export interface ReadReplica {
   readBarrier(consistency: 'quorum', options: CallOptions): Promise<unknown>
 }
 
-/** The shards that serve at one moment. Operators know them by their positions, which start at 0 also after a reshard. */
+/**
+ * The shards that serve a store's keys at one moment. This interface identifies a shard by its
+ * position in the list of those shards. Positions start at 0 even after a reshard, and they are the
+ * shard numbers that operators see.
+ */
 export interface ServingShards {
   readonly shards: number
   shardOf(key: Key): ShardId
@@ -63,7 +74,10 @@ export function servingUnder(
   }
 }
 
-/** The position of a key's shard in a store that has been resharded. */
+/**
+ * Returns the position of a key's shard among the serving shards, or `undefined` if the store was
+ * never resharded.
+ */
 export function positionOf(layouts: Layouts | undefined, key: Key): ShardId | undefined {
   return layouts?.positionOf(layouts.shardOf(key))
 }

@@ -1,4 +1,5 @@
-// The operations of `quorate stores` for programs. It validates arguments; the hosts check the permissions of remote clients.
+// Implements `storeAdmin`, the API counterpart of the `quorate stores` CLI commands. This file
+// validates arguments. The permissions of remote clients are checked by the hosts.
 import { QuorateError, abortError, encodeUtf8, exactJson, flatKey } from '@quorate/core'
 import type { CallOptions, KeyPart, ShardId } from '@quorate/core'
 import {
@@ -23,17 +24,21 @@ const FILTERS = ['id', 'prefix', 'key', 'shard', 'name', 'user']
 const STATES = [undefined, 'waiting', 'running', 'failed']
 const RESOLVED_ROWS = 250
 
-/** Sends one request of an operation. */
+/** Sends one request of an admin operation, applying the operation's timeout and abort signal. */
 type Send = <T>(request: (timeoutMs: number) => Promise<T>) => Promise<T>
 
 /**
- * Returns the operator's functions for a custom store: its failed timers and tasks, and its records.
+ * Returns the admin functions of a custom store, which manage its timers, tasks and records.
  *
- * The functions bypass the store's commands and their checks. A host needs no permission. A remote client needs
- * `allowAdmin` of `serveStores` for timers and tasks, and `allowRecords` for records, or under `quorate serve`
- * the permission `admin` on the store. An end-user port refuses all of them with `UNAUTHORIZED`.
+ * The admin functions bypass the store's commands and any checks that those commands make.
  *
- * @param store The result of `hostStore`, `connectStore` or `testStore`, or of `use` of `openStore`.
+ * A client on a host needs no permission. For a remote client, `serveStores` must permit access to
+ * timers and tasks with `allowAdmin`, and access to records with `allowRecords`. If the host runs
+ * `quorate serve`, the client needs the `admin` permission on the store instead. An end-user port
+ * refuses all admin functions with `UNAUTHORIZED`.
+ *
+ * @param store A client from `hostStore`, `connectStore` or `testStore`, or from the `use` method
+ *   of a host that `openStore` returned.
  * @throws `INVALID_ARGUMENT` for any other client, such as the result of `this.use` in a task.
  *
  * @example
@@ -98,7 +103,11 @@ export function storeAdmin(
   }
 }
 
-/** Checks the options of an operation. A misspelt filter would otherwise select too much. */
+/**
+ * Validates the options of the operation named `of`, and returns the function that sends its
+ * requests. Unknown options are rejected, because ignoring a misspelt filter would make the
+ * operation affect more than the caller intended.
+ */
 function senderOf(store: object, of: string, options: CallOptions, names: readonly string[]): Send {
   rejectUnknownOptions(options, [...names, 'timeoutMs', 'signal'], of)
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
@@ -175,7 +184,10 @@ async function write(
   throw new QuorateError(code, message, { details: { refusal } })
 }
 
-/** Returns a validated copy of a record. Replicas trust their records, and a host's own requests pass no other validation. */
+/**
+ * Returns a validated copy of a record. Replicas do not validate the records that they store, so
+ * for a request that is made on a host, this is the only validation.
+ */
 function documentOf(record: RecordWrite): RecordDocument {
   const key = flatKey((record as RecordWrite | undefined)?.key as string | readonly KeyPart[])
   const document = checkedDocument({ ...record, key })

@@ -1,4 +1,5 @@
-// The typed calls of a custom store, over any way of reaching its shards.
+// The client API of a custom store. Clients on a host and remote clients share this code, and
+// differ in the `ShardChannel` through which they reach the shards.
 import { QuorateError, flatKey, flatPrefix } from '@quorate/core'
 import type {
   AbortOptions,
@@ -47,7 +48,7 @@ const RECENT_KEYS_MAX = 256
 const STORE_CALL_OPTIONS = ['timeoutMs', 'signal', 'idempotencyKey']
 
 /**
- * Queries that run on every shard, and resolve with the results in the order of the shards.
+ * Queries that run on every shard, and resolve with an array of the results in shard order.
  *
  * @typeParam Queries - the queries of the store, by name
  */
@@ -61,7 +62,7 @@ export type AllShards<Queries> = {
 }
 
 /**
- * Queries that yield their current result, and then each changed result.
+ * Queries that yield their current result, and then a new result whenever it changes.
  *
  * @typeParam Queries - the queries as a client calls them, by name
  */
@@ -76,9 +77,9 @@ export type WatchedQueries<Queries> = {
 /**
  * Subscribes to queries.
  *
- * A subscription may skip results, but never goes back in time. It ends with its loop, its `signal`
- * or the client, and throws what its query throws. `timeoutMs` limits the wait for the first
- * result.
+ * A subscription may skip results, but it never yields an older result after a newer one. It ends
+ * when its loop exits, its `signal` is aborted or the client is closed. If the query throws, the
+ * loop throws that error. `timeoutMs` limits only the wait for the first result.
  *
  * @typeParam Queries - the queries of the store, by name
  */
@@ -94,15 +95,20 @@ export interface StoreWatches<Queries> {
 /**
  * Calls a custom store.
  *
- * Commands take effect exactly once, and those of one client to one key in call order. Queries are
- * linearizable within a shard. A call rejects
- * with what its function throws, or with `OUTCOME_UNKNOWN` if a command may have taken effect.
+ * Commands take effect exactly once. One client's commands to one key take effect in the order in
+ * which they were called. Queries are linearizable within a shard.
+ *
+ * If the function throws, the call rejects with that error. A call rejects with `OUTCOME_UNKNOWN`
+ * if it is unknown whether its command has taken effect.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
  */
 export interface StoreClient<Commands, Queries> {
-  /** The number of shards. After a reshard, a remote client learns the new number with its next calls. */
+  /**
+   * The number of shards. After a reshard, a remote client learns the new number during its next
+   * calls.
+   */
   readonly shards: number
   /**
    * Returns the commands and queries of the shard that holds `key`.
@@ -123,7 +129,7 @@ export interface StoreClient<Commands, Queries> {
   /**
    * Returns queries that run on every shard.
    *
-   * Each shard is read at its own moment, so the results are not one snapshot.
+   * The shards are read at different moments, so the results are not a consistent snapshot.
    *
    * @example
    * ```ts
@@ -151,7 +157,10 @@ export interface StoreClient<Commands, Queries> {
   readonly watch: StoreWatches<Queries>
 }
 
-/** The parts of a definition that a client needs. It uses only the names of the functions. */
+/**
+ * The parts of a definition that a client needs. A client uses only the names of the commands and
+ * queries, not their code.
+ */
 export interface ClientSpec extends Pick<StoreSpec, 'name' | 'partitioner'> {
   readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> &
     Pick<StoreSpec['program'], 'hasContext' | 'form'>
@@ -163,21 +172,33 @@ export interface ShardChannel {
   readonly random: Random
   readonly commandBytesMax: number
   readonly callLog?: CallLog | undefined
-  /** Marks calls as a host's own. Their errors have stack traces, and they may call internal commands. Gateways drop the mark. */
+  /**
+   * Marks calls as made in a host's own process. Such calls may run internal commands, and their
+   * errors include stack traces. A host removes this flag from the calls of remote clients.
+   */
   readonly isFromHost?: boolean
-  /** Present for a store that can be resharded. */
+  /** Tracks which shards serve which keys. It is present only if the store can be resharded. */
   readonly routes?: KeyRoutes | undefined
-  /** The user as whom a remote client is signed in. */
+  /** Returns the name of the signed-in user of a remote client. */
   readonly user?: () => string | undefined
-  /** On a host: throws unless all hosts support idempotency keys. */
+  /** Throws unless all hosts support idempotency keys. Present only on a host. */
   readonly checkIdempotency?: () => void
-  /** On a host: whether all hosts support a limit on the bytes of a user. */
+  /** Whether all hosts support per-user byte limits. Present only on a host. */
   readonly countsUserBytes?: () => boolean
-  /** On a host: returns a notice if the host is still loading or replaying a shard. */
+  /**
+   * Returns a text for timeout errors if the host is still loading the shard or replaying its log.
+   * Present only on a host.
+   */
   readonly replayNotice?: (shard: ShardId) => string | undefined
-  /** On a host: returns the reason for a timeout, if one is more likely than a missing majority. */
+  /**
+   * Returns the likely cause of a timeout, or `undefined` to let the error suggest the usual cause,
+   * an unreachable majority. Present only on a host.
+   */
   readonly obstacle?: (shard: ShardId) => string | undefined
-  /** Sends a message of `requestBatcher` once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
+  /**
+   * Sends a batch of requests from `requestBatcher`, without retrying. If it is unknown whether the
+   * batch has run, this method must fail with `OUTCOME_UNKNOWN`.
+   */
   commands(
     shard: ShardId,
     requests: readonly string[],
@@ -186,7 +207,10 @@ export interface ShardChannel {
   query(shard: ShardId, query: string, options: CallOptions): Promise<string>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
   listKeys?(range: KeyRange, options: CallOptions): Promise<StoreKeysPage>
-  /** Resolves with the JSON of an `EachPage`. The query has no key. */
+  /**
+   * Runs `query` on one page of the keys in `range`, and resolves with the JSON of an `EachPage`.
+   * `query` itself must not name a key.
+   */
   queryEach?(range: KeyRange, query: string, options: CallOptions): Promise<string>
 }
 
@@ -195,7 +219,7 @@ type KeysRequest = Omit<StoreKeysOptions, 'prefix' | 'after'> &
 type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
 type UntypedQueries = Record<string, (state: never, ...args: unknown[]) => unknown>
 
-/** A {@link StoreClient} without types. */
+/** The untyped implementation of {@link StoreClient}. */
 export class ShardCalls {
   readonly watch: StoreWatches<UntypedQueries> = {
     key: (key, options) => this.watchAt(...this.#locate(flatKey(key)), options),
@@ -211,10 +235,12 @@ export class ShardCalls {
   readonly #spec: ClientSpec
   readonly #channel: ShardChannel
   readonly #sessions = new Map<ShardId, SessionClient>()
-  /** Caches the result of `shard()` without options, by shard. */
+  /**
+   * Caches, for each shard, the object that `shard()` returns when it is called without options.
+   */
   readonly #defaults: UntypedCalls[] = []
   readonly #recentKeys = new Map<Key, UntypedCalls>()
-  /** The method of a session that calls each function. */
+  /** The kind of each function, by name: `'call'` for a command, and `'query'` for a query. */
   readonly #methods: Readonly<Record<string, 'call' | 'query'>>
   readonly #active = activeCalls(this)
   readonly #lanes: CommandLanes | undefined
@@ -254,7 +280,7 @@ export class ShardCalls {
   }
 
   all(options: CallOptions = {}): UntypedCalls {
-    // Throws if the store's calls need a key.
+    // `queryKey` throws for a store with `perKey`, whose calls need a key and so cannot use `all`.
     protocolOf(this.#spec).queryKey(undefined)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
     const query = async (name: string, ...args: unknown[]): Promise<unknown[]> =>
@@ -294,14 +320,19 @@ export class ShardCalls {
     return Object.fromEntries(names.map((name) => [name, iterate.bind(undefined, name)]))
   }
 
-  /** One page of {@link each}, for callers that keep the cursor themselves. */
+  /**
+   * Returns one page of the results of {@link each}, for callers that track the cursor themselves.
+   */
   async eachPage(name: string, args: readonly unknown[], options: KeysRequest): Promise<EachPage> {
     const { prefix, after, limit, ...within } = options
     const range = checkedRange({ prefix, after, limit }, EACH_KEYS_MAX)
     return this.#page(range, invocationOf(name, args), within)
   }
 
-  /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. After a reshard, only the key counts. */
+  /**
+   * Returns the commands and queries for `key` on `shard`, or for the whole shard if `key` is
+   * `undefined`. If the store has been resharded, calls are routed by `key` instead of `shard`.
+   */
   at(shard: ShardId, key: string | undefined, options?: StoreCallOptions): UntypedCalls {
     const queryKey = protocolOf(this.#spec).queryKey(key)
     const names = this.#spec.program.hasContext ? STORE_CALL_OPTIONS : ['timeoutMs', 'signal']
@@ -309,7 +340,8 @@ export class ShardCalls {
     const { idempotencyKey, ...within } = options ?? {}
     if (idempotencyKey !== undefined) checkedIdempotencyKey(idempotencyKey)
     const session = this.#sessionOf(this.#checked(shard))
-    // This runs for most calls, and copying an object is much faster than adding its members one by one.
+    // This is a hot path. Copying an object that already has all function names, and overwriting
+    // its values, is much faster than adding the properties to an empty object one by one.
     const calls: Record<string, unknown> = { ...this.#methods }
     for (const name of Object.keys(calls)) {
       const isCommand = calls[name] === 'call'
@@ -327,7 +359,7 @@ export class ShardCalls {
     return calls as UntypedCalls
   }
 
-  /** Like {@link at}, for subscriptions. */
+  /** Like {@link at}, but returns queries to subscribe to. */
   watchAt(
     shard: ShardId,
     key: string | undefined,
@@ -336,7 +368,9 @@ export class ShardCalls {
     return this.#watchesOf([this.#checked(shard)], false, options, key)
   }
 
-  /** Ends the subscriptions, refuses new calls, and waits for those in flight. */
+  /**
+   * Ends all subscriptions, refuses new calls, and waits up to `DRAIN_MS` for the calls in flight.
+   */
   protected drain(options?: AbortOptions): Promise<void> {
     this.#closing.abort()
     return (this.#draining ??= this.#active.drain(this.#channel.clock, DRAIN_MS, options))
@@ -417,7 +451,7 @@ export class ShardCalls {
     return Object.fromEntries(names.map((name) => [name, watch.bind(undefined, name)])) as Watches
   }
 
-  /** The shard of a key, and the key that its calls carry. */
+  /** Returns the shard of a key, and the key to send with its calls (`undefined` to send none). */
   #locate(key: Key): [ShardId, string | undefined] {
     const { program, partitioner } = this.#spec
     const sent = program.hasContext ? protocolOf(this.#spec).callKey(key) : undefined

@@ -1,5 +1,10 @@
-// The records of one custom store in a host's database: the pairing with the log, the shards, and the return to memory.
-// It needs no definition, so a host can also convert a store that it no longer runs.
+// Manages the records of one custom store in a host's on-disk database. It opens and deletes the
+// state of each shard, and moves the records back into memory for `leaveDatabase`. It also pairs
+// the database with the host's log: each stores a reference to the other, so that a wrong database
+// is detected at startup.
+//
+// This code does not need the store's definition, so a host can also move the records of a store
+// that it no longer runs.
 import { QuorateError } from '@quorate/core'
 import type { GroupId, ShardId } from '@quorate/core'
 import { requirePart } from '@quorate/core/internal'
@@ -15,9 +20,16 @@ import type { LocalSets } from '../sets/local-sets.ts'
 import { restorableProgram } from './restorable-machine.ts'
 import type { RestorableMachine } from './restorable-machine.ts'
 
-/** Precedes the name of a store in the keys of its database. No key-value store has a dot in its name. */
+/**
+ * The prefix before a custom store's name in database keys. It cannot collide with the data of a
+ * key-value store, because the name of a key-value store never contains a dot.
+ */
 const PREFIX = 'store.'
-/** Saving is retried, because a replica that is being converted takes part in its group and may receive a snapshot meanwhile. */
+/**
+ * How many times to try saving a shard's state as an in-memory snapshot for `leaveDatabase`. An
+ * attempt can fail because the replica stays in its group during the conversion, and may receive a
+ * snapshot from a peer.
+ */
 const SAVE_ATTEMPTS = 3
 
 /** The options of `hostStore` that concern its database. */
@@ -29,7 +41,11 @@ export interface DatabaseOptions {
 
 type OwnCluster = Cluster & { readonly localSets: LocalSets; readonly identity: HostIdentity }
 
-/** The names of the stores that the log or the database lists as paired. After a repair or a mistake, the two may differ. */
+/**
+ * Returns the names of the stores that keep their records on disk, according to either the host's
+ * log or the database. Both are consulted, because they can disagree after a repair or an
+ * operator's mistake.
+ */
 export async function storesOnDisk(
   cluster: Cluster,
   database: KvDatabase,
@@ -46,7 +62,11 @@ export async function storesOnDisk(
   }
 }
 
-/** @throws QuorateError `INVALID_OPTIONS` if this host has the records of a store in a database */
+/**
+ * Checks that a store may start without a database.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` if this host keeps the store's records in a database
+ */
 export function checkInMemory(cluster: Cluster, name: string): void {
   const mark = markOf((cluster as OwnCluster).identity, name)
   checkWithoutDatabase({ host: cluster.host, name, contents: 'records', mark })
@@ -70,11 +90,14 @@ export function checkDatabaseOptions(options: DatabaseOptions): void {
   demand(!leaveDatabase || database !== undefined, 'leaveDatabase needs the database to leave')
 }
 
-/** The records of one store in a host's database. Shards are identified by their numbers in the shard map. */
+/**
+ * The records of one store in a host's database. Shards are identified by their numbers in the
+ * shard map.
+ */
 export class StoreDatabase {
-  /** Whether the records are being moved into memory, or have been. */
+  /** Whether `leaveDatabase` is set, so that the records are moved into memory at startup. */
   readonly isLeaving: boolean
-  /** Resolves once the shards may be opened. After a rejection, none is ever opened. */
+  /** Resolves once the shards may be opened. If it rejects, no shard is ever opened. */
   readonly ready: Promise<void>
   readonly #cluster: OwnCluster
   readonly #name: string
@@ -84,7 +107,10 @@ export class StoreDatabase {
   #freeBytes = Infinity
   #isClosed = false
 
-  /** Begins to pair the database with the log, or to leave it. Returns `undefined` without a database. */
+  /**
+   * Starts pairing the database with the host's log and, with `leaveDatabase`, moving the records
+   * into memory. Returns `undefined` if no database is given.
+   */
   static start(
     cluster: Cluster,
     name: string,
@@ -133,7 +159,9 @@ export class StoreDatabase {
     if (!isLeaving) localSets.quota.setDisk(name, this)
   }
 
-  /** The free bytes on the volume of the database at the last {@link measure}; `Infinity` if unknown. */
+  /**
+   * The free bytes on the database's volume at the last {@link measure}, or `Infinity` if unknown.
+   */
   get freeBytes(): number {
     return this.#freeBytes
   }
@@ -142,7 +170,10 @@ export class StoreDatabase {
     return this.#freeBytes < LOW_FREE_BYTES || this.#database.checked.isFull
   }
 
-  /** Whether a full volume has stopped the replicas, and reopening all of them would restart the database. */
+  /**
+   * Whether the replicas have stopped because the volume was full, and the database would accept
+   * writes again if all of them were reopened.
+   */
   get canRecover(): boolean {
     return !this.isLeaving && this.#database.canRecover
   }
@@ -151,7 +182,10 @@ export class StoreDatabase {
     this.#freeBytes = this.#database.checked.freeBytes()
   }
 
-  /** Opens the state of a shard; `undefined` once the store has left the database. */
+  /**
+   * Opens the on-disk state of a shard. Resolves with `undefined` if the records have been moved
+   * into memory.
+   */
   async open(shard: ShardId, program: Program): Promise<DiskState | undefined> {
     await this.ready
     if (this.isLeaving) return undefined
@@ -162,15 +196,16 @@ export class StoreDatabase {
     return state
   }
 
-  /** Deletes the state of a closed shard, after its log. */
+  /** Deletes the on-disk state of a closed shard. The shard's log must have been deleted first. */
   async drop(shard: ShardId): Promise<void> {
     await this.ready
     if (!this.isLeaving) await this.#database.drop(this.#prefix, shard)
   }
 
-  /** Resolves once the database is no longer used for the pairing or a conversion. It stays open. */
+  /** Waits until pairing and any move into memory have finished. It does not close the database. */
   async close(): Promise<void> {
-    // The store stays in the host's limits: its peers must not count it as heap while the host is down.
+    // Do not undo `quota.setDisk` here. Peers must still know that this host keeps the store on
+    // disk, or they would count the store against the host's memory while the host is down.
     this.#isClosed = true
     await this.ready.catch(() => {})
   }
@@ -197,7 +232,7 @@ export class StoreDatabase {
   async #save(shard: ShardId, program: Program, attempts: number): Promise<void> {
     const { host, identity } = this.#cluster
     const group = { group: this.#group(shard), consensus: identity.consensus }
-    // The shard may have moved to another host meanwhile.
+    // Skip the shard if it has moved to another host since the conversion began.
     if (!host.stores(group.group)) return
     try {
       await this.#withState(shard, program, async (state) => {
@@ -233,8 +268,8 @@ export class StoreDatabase {
   }
 
   /**
-   * The shards of all sets that this host stores. Including other stores is harmless: they have no state under this store's
-   * prefix.
+   * Returns the shards for which this host has a log. The list includes the shards of other stores.
+   * That is harmless, because the database has no state for them under this store's prefix.
    */
   #storedShards(): readonly ShardId[] | undefined {
     return this.#cluster.host.stored?.().flatMap((group) => {
@@ -259,7 +294,9 @@ function markOf(identity: HostIdentity, store: string): PairingContext['mark'] {
   }
 }
 
-/** The state machine of a replica that only applies its log. */
+/**
+ * Creates the state machine for a replica that only applies its log, and so computes no digests.
+ */
 function restorable(machine: ProgramMachine): RestorableMachine {
   return restorableProgram(machine, () => new Uint8Array(0))
 }

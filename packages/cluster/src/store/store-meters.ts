@@ -1,7 +1,7 @@
 // The metrics of one custom store on a host.
 import type { Counter, Gauge, Histogram, Metrics } from '@quorate/core'
 
-/** What has caused a function of a store to run. */
+/** The reason why a function of a store runs. It is the `kind` label of the metrics. */
 export type RunKind = 'command' | 'query' | 'timer' | 'task'
 
 type Gauges =
@@ -22,7 +22,10 @@ export interface StoreMeters extends Readonly<Record<Gauges, Gauge>> {
   readonly seconds: Readonly<Record<'command' | 'query', Histogram>>
   readonly requestErrors: Counter
   readonly refusals: Counter
-  /** Only a store with records on disk has these series. */
+  /**
+   * Sets the disk gauges. They are created on first use, so that only a store with records on disk
+   * exports them.
+   */
   setDisk(bytes: number, freeBytes: number): void
 }
 

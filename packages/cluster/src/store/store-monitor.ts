@@ -1,4 +1,5 @@
-// Connects the replicas of a custom store on one host to the status, the metrics and the quota.
+// Reports on this host's replicas of a custom store: it feeds the cluster status and the metrics,
+// and charges the replicas' sizes to the host's quota.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
 import { FAILURES_MAX } from '@quorate/runtime/internal'
@@ -15,7 +16,11 @@ import { storeMeters } from './store-meters.ts'
 import type { RunKind, StoreMeters } from './store-meters.ts'
 import { protocolOf } from './form-protocol.ts'
 
-/** Timers and outcome commands may exceed the quota by a sixteenth, since one may have to start the task that frees the space. */
+/**
+ * The multiple of the quota that timers and outcome commands (the commands that run when a task
+ * ends) may use. They may exceed the quota by a sixteenth, because such a command may be needed to
+ * start the task that frees space.
+ */
 const OUTCOME_RATIO = 17 / 16
 
 interface Watched {
@@ -48,12 +53,18 @@ export class StoreMonitor {
   readonly #measureDatabase: () => number | undefined
   readonly #watched = new Set<Watched>()
   readonly #counts = { commands: 0, queries: 0, errors: 0 }
-  /** The shards that serve according to a map; absent for a store that has never been resharded. */
+  /**
+   * Caches which shards serve the store's keys according to the shard map `map`. `shards` is
+   * `undefined` if the store has never been resharded.
+   */
   #serving:
     | { readonly map: ShardMap; readonly shards: ReadonlySet<ShardId> | undefined }
     | undefined
 
-  /** @param measureDatabase - returns the free bytes of the database's volume; `undefined` for a store in memory */
+  /**
+   * @param measureDatabase - returns the free bytes on the database's volume, or `undefined` if the
+   *   store is in memory
+   */
   constructor(cluster: Cluster, spec: StoreSpec, measureDatabase: () => number | undefined) {
     this.#measureDatabase = measureDatabase
     this.#spec = spec
@@ -74,7 +85,7 @@ export class StoreMonitor {
     if (this.#sets.stores.delete(this)) this.measure()
   }
 
-  /** The hooks for the program of a shard. */
+  /** Returns the callbacks through which a shard counts its function runs and checks its limits. */
   hooks({ set, shard }: SetShard): Partial<ProgramEnvironment> {
     const { quota } = this.#sets
     const admit = (bytes: number, isLimitedUser?: boolean, ratio?: number): void => {
@@ -108,7 +119,12 @@ export class StoreMonitor {
     }
   }
 
-  /** @throws QuorateError `NO_SPACE` unless the shard's voters that keep their records on disk have space for `bytes` */
+  /**
+   * Checks that there is disk space for a second copy of a shard's state, which a restore needs.
+   *
+   * @throws QuorateError `NO_SPACE` if a voter of the shard keeps its records on disk, and has no
+   *   space for `bytes` more
+   */
   checkCopy({ set, shard }: SetShard, bytes: number): Promise<void> {
     return this.#sets.quota.checkCopy(shardNumber(set.id, shard), bytes)
   }
@@ -120,7 +136,7 @@ export class StoreMonitor {
     if (hasFailed) errors.add(1)
   }
 
-  /** Follows a replica until the returned function is called. */
+  /** Includes a replica in the reports, metrics and quota until the returned function is called. */
   watch({ set, shard }: SetShard, replica: Replica, program: ProgramReplica): Unsubscribe {
     const watched = { shard, number: shardNumber(set.id, shard), replica, program }
     const stop = program.onChange(() => this.#resized(watched))
@@ -142,7 +158,10 @@ export class StoreMonitor {
     }
   }
 
-  /** Measures a request. A redirect to the leader is no error. */
+  /**
+   * Runs a request, and records its latency or counts its failure. `NOT_LEADER` only redirects the
+   * caller, so it does not count as a failure.
+   */
   timed<T>(kind: 'command' | 'query', run: () => Promise<T>): Promise<T> {
     const beganMs = this.#clock.now()
     const response = run()
@@ -182,7 +201,10 @@ export class StoreMonitor {
     }
   }
 
-  /** Updates the gauges, and ends the reservations of batches that were never applied. */
+  /**
+   * Updates the gauges and reports each replica's size to the quota. Reporting a size also releases
+   * the quota that was reserved for batches of commands that were never applied.
+   */
   measure(): void {
     for (const watched of this.#watched) this.#resized(watched)
     const meters = this.#meters
@@ -222,8 +244,11 @@ export class StoreMonitor {
   }
 
   /**
-   * The number of failures that a shard may keep. A new shard inherits the failures of several old shards, so the local
-   * shards share the total limit of the largest earlier layout.
+   * Returns how many failed timers and tasks a shard may keep.
+   *
+   * The limit is normally `FAILURES_MAX` per shard. A reshard can merge shards, and a new shard
+   * then inherits the failures of several old shards. After a reshard, this host's shards therefore
+   * share one budget: `FAILURES_MAX` times the largest number of shards that the store had before.
    */
   #failuresMax(shard: ShardId): number {
     const reshards = reshardsOf(this.#sets.placement, this.#spec.name)

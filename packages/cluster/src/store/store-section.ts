@@ -1,4 +1,4 @@
-// The backup section of a custom store: one snapshot of each shard, in the order of the shards.
+// A custom store's section of a backup. It contains one snapshot of each shard, in shard order.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { inTurns } from '@quorate/runtime/internal'
@@ -24,22 +24,32 @@ import { servingUnder } from './store-access.ts'
 import type { ServingShards, StoreAccess } from './store-access.ts'
 
 const PER_KEY_FORMAT = 3
-/** Added to the format number if a shard has the caller tables, so that release 0.4.0 refuses the backup. */
+/**
+ * Added to the manifest's `version` if any shard has the tables of idempotency keys and per-user
+ * byte counts. Release 0.4.0 cannot read these tables, and the higher number makes it refuse the
+ * backup.
+ */
 const WITH_CALLERS = 2
 
 interface Manifest {
-  /** The highest format of the snapshots, 1 or 2; 3 for a store with `perKey`, so that release 0.3.0 refuses it. */
+  /**
+   * The format of the section. For a store with `initial`, it is the highest format among the
+   * snapshots, 1 or 2. For a store with `perKey`, it is 3, so that release 0.3.0 refuses the
+   * backup. In both cases, `WITH_CALLERS` may have been added.
+   */
   readonly version: number
-  /** The highest version of the store's definition among the shards. Default 1. */
+  /**
+   * The highest store version that any shard's state has. If the field is absent, it counts as 1.
+   */
   readonly storeVersion: number
   readonly shards: number
   /** The fingerprint of the partitioner. */
   readonly hashing: number
-  /** The bytes of each shard that count against the quota. */
+  /** The size of each shard as the quota counts it, in bytes. */
   readonly sizes?: readonly number[]
 }
 
-/** The shards that a restore fills. */
+/** The shards into which a backup is restored. */
 type Target = ServingShards & Pick<Manifest, 'hashing'>
 
 /** Exports and imports all shards of a custom store. */
@@ -127,7 +137,8 @@ export class StoreSection implements BackupSection {
     if (format !== version) await new CallerSupport(this.#store.cluster).confirm(options)
     if ((await this.#shardsWithData(target, options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
-    // If the backup has different shards, the new sizes depend on the keys, so `previewImport` checks them instead.
+    // The manifest's sizes apply only if the store is sharded as in the backup. Otherwise the sizes
+    // depend on where each key goes, so `previewImport` computes and checks them.
     if (version > 1 && hasSameShards && sizes !== undefined) await target.checkSizes(sizes, options)
   }
 
@@ -171,7 +182,11 @@ export class StoreSection implements BackupSection {
     else await importSnapshots(records, open)
   }
 
-  /** Finds out from the first record whether the keys must go to other shards. */
+  /**
+   * Reads the `layout` entry at the start of the section, and returns the remaining entries.
+   * `isRepartitioned` is true if the store is sharded differently from the backup, so that the keys
+   * must be redistributed.
+   */
   async #readLayout(
     section: AsyncIterable<Uint8Array>,
     { shards, hashing }: Target,
@@ -180,7 +195,8 @@ export class StoreSection implements BackupSection {
     if (!protocolOf(spec).hasRecords) return { records: section, isRepartitioned: false }
     const records = inTurns(cluster.host.clock, section)
     const first = (await records.next()).value as Uint8Array | undefined
-    // Any other first record belongs to a store with `initial`, which `check` refuses.
+    // A section without a `layout` comes from a store with `initial`. `check` refuses to restore
+    // such a section into this store.
     if (first?.[0] !== RECORDS.layout) return { records, isRepartitioned: false }
     const layout = fromJson(first.subarray(1)) as Pick<Manifest, 'shards' | 'hashing'>
     return { records, isRepartitioned: layout.shards !== shards || layout.hashing !== hashing }
@@ -207,7 +223,11 @@ export class StoreSection implements BackupSection {
     return this.#store.exists(options)
   }
 
-  /** The newest complete layout, whose shards cover all keys. */
+  /**
+   * Returns the store's number of shards and the fingerprint of its partitioner. While a reshard is
+   * running, these are the values from before the reshard, because the new shards do not cover all
+   * keys yet.
+   */
   #layout(): Pick<Manifest, 'shards' | 'hashing'> {
     const { spec, routes } = this.#store
     const layouts = routes.layouts()

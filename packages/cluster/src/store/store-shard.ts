@@ -1,4 +1,5 @@
-// One replica of a custom store. It handles commands, queries, verification and backups.
+// Opens this host's replica of one shard of a custom store, and dispatches the requests that the
+// replica receives, such as commands, queries, verification and backups.
 import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
@@ -34,14 +35,29 @@ import { tableOf } from '../routing/layouts.ts'
 import type { HostRoutes } from './reshard/host-routes.ts'
 import { ShardHandover } from './reshard/shard-handover.ts'
 
-/** A replica that lags for longer is not compared, because it would delay the comparison of the remaining shards. */
+/**
+ * How long a comparison of replicas waits for this replica to catch up with its leader. A slower
+ * replica is left out, because waiting for it would delay the comparison of the remaining shards.
+ */
 const LAG_MAX_MS = 15_000
-/** Snapshots are frequent for records on disk: a restart reads the whole log, and truncating the log copies no records. */
+/**
+ * The default snapshot policy if the records are on disk. Snapshots are frequent in order to keep
+ * the log short, because a restart reads the whole log. They are cheap, because the records are
+ * already in the database and need not be copied.
+ */
 const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }
-/** The steps of a restore or a reshard that carry no records stay below this size. */
+/**
+ * Log entries up to this size are accepted even if a disk is nearly full. The size covers the steps
+ * of a restore or reshard that carry no records.
+ */
 const SMALL_ENTRY_BYTES = 1_024
+/** The first characters of a log entry that holds the changes made by a batch of commands. */
 const BATCH_ENTRY = `${String.fromCharCode(TAGS.command)}{"type":"page"`
-/** No comparison expects this token, so the mark changes nothing. */
+/**
+ * The token of the log entry that a replica proposes when its database fails; see `stopOnFailure`.
+ * The entry is a mark, which normally makes replicas compute a digest of their state. No comparison
+ * expects this token, so healthy replicas ignore the entry.
+ */
 const IDLE_MARK = 'database-failed'
 
 /** What the shards of a store share on one host. */
@@ -50,7 +66,7 @@ export interface StoreContext {
   readonly spec: StoreSpec
   readonly monitor: StoreMonitor
   readonly routes: HostRoutes
-  /** Where the records are; `undefined` if they are in memory. */
+  /** The database that holds the records, or `undefined` if they are in memory. */
   readonly database: StoreDatabase | undefined
   handle(): KindHandle
 }
@@ -69,7 +85,8 @@ export async function openStoreShard(
   const { cluster, spec, monitor, routes, handle } = context
   const { host } = cluster
   const { id, shards } = opening.set
-  // After a reshard, the definition may have any number of shards.
+  // After a reshard, the definition's number of shards may differ from that of this shard's set.
+  // Build the partitioner from the shard map in that case.
   const { hash } = routes.layouts() ?? {}
   const partitioner = hash === undefined ? spec.partitioner : tableOf(hash, shards)
   const placement = {
@@ -97,7 +114,7 @@ export async function openStoreShard(
       logWindowBytesMax: hasDefaultWindow
         ? logWindowBytes(memoryLimits(), opening.set.shards)
         : undefined,
-      // The JSON of records is about half the size of their heap.
+      // Estimate the snapshot size: as JSON, records take about half as many bytes as on the heap.
       ...(disk && { stateBytes: () => machine.tree.bytes / 2 }),
     })
   } catch (error) {
@@ -185,9 +202,13 @@ export async function openStoreShard(
 }
 
 /**
- * Whether a nearly full disk refuses an entry. Batches of commands pass, because their executor has refused those that add data.
+ * Whether a log entry may grow the state, and must therefore be refused while a disk is nearly
+ * full. Batches of commands are accepted, because the host that ran the batch has already refused
+ * the commands that add data.
  *
- * Only a replica on disk can afford that. One in memory truncates its log by writing a snapshot, which may no longer fit.
+ * This rule is used only if the records are on disk. A replica with its state in memory must write
+ * a full snapshot before it can truncate its log. If it kept accepting batches, there might be no
+ * disk space left for that snapshot.
  */
 function mayGrow(entry: Uint8Array): boolean {
   if (entry.length <= SMALL_ENTRY_BYTES) return false

@@ -1,11 +1,15 @@
-// The first byte of each request and log entry of a custom store says what it is.
+// Each request and log entry of a custom store starts with a one-byte tag that identifies its type.
 import { BytePool } from '@quorate/core/internal'
 import { bytesOf } from '@quorate/runtime/internal'
 import { HANDOVER_TAG } from '../protocol/record-handover.ts'
 
 const pool = new BytePool()
 
-/** The first byte of a request. `command` also tags the log entries of a program, and `commands` tags several requests. */
+/**
+ * The tag of each request type. `command` precedes one request of a client session, and `commands`
+ * precedes a batch of such requests. `command` is also the tag of the log entries that the store's
+ * state machine applies.
+ */
 export const TAGS = {
   command: 0,
   mark: 1,
@@ -39,7 +43,10 @@ export function tagged(
   return bytes
 }
 
-/** Encodes a request together with its tags, which must be below 128 to take one byte each. */
+/**
+ * Builds a request from its tags and a text body. The tags are encoded as UTF-8 together with the
+ * text, so each tag must be below 128 to take exactly one byte.
+ */
 export function taggedText(tags: readonly number[], text: string): Uint8Array {
   return bytesOf(String.fromCharCode(...tags) + text)
 }

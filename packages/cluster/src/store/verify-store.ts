@@ -1,5 +1,9 @@
-// Compares the replicas of a custom store at one log position per shard, and restores those that differ from the majority:
-// on request for all shards, and periodically for those that this host leads.
+// Compares the replicas of a custom store's shards, and repairs replicas that differ from the
+// majority. To compare a shard, a host appends a special log entry, called a mark. Each replica
+// computes a digest of its state when it applies the mark, and the host compares the digests.
+//
+// An explicit verification compares all shards. In addition, each host periodically compares the
+// shards that it leads.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -19,7 +23,10 @@ import type { StoreHandle } from './shard-leaders.ts'
 import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged } from './tags.ts'
 
-/** A fixed timeout suffices, because announcing a mark takes no work, whatever the size of the shard. */
+/**
+ * The timeout for telling a replica to expect a mark. It can be fixed, because the replica only
+ * stores a token, however large the shard is.
+ */
 const ANNOUNCE_MAX_MS = 5_000
 
 interface VerifierContext {
@@ -34,7 +41,10 @@ type ShardCall = (request: Uint8Array, host?: NodeId, timeoutMs?: number) => Pro
 type Found = Omit<Comparison, 'shard'>
 type Finding = Found['replicas'][number]
 
-/** The log entry at which the replicas take their digests, and the findings for the replicas that will take none. */
+/**
+ * The log index of a mark, and in `absent` the results for the replicas that will compute no digest
+ * at this mark.
+ */
 interface Mark {
   readonly index: Uint8Array
   readonly absent: readonly Finding[]
@@ -51,7 +61,11 @@ export class StoreVerifier {
     differingReplicas(context)
   }
 
-  /** Includes a local replica in the periodic comparison. The timer ends with the last replica, so closing the cluster ends it too. */
+  /**
+   * Includes a local replica in the periodic comparison until the returned function is called. The
+   * comparison timer stops when the last replica is removed, so no timer is left after the cluster
+   * closes.
+   */
   watch(local: StoreShard, number: ShardId): Unsubscribe {
     this.#locals.set(local, number)
     this.#stop ??= scheduleComparisons(this.#context, this.#context.compareEveryMs, {
@@ -79,7 +93,8 @@ export class StoreVerifier {
     const problems: VerifyProblem[] = []
     for (const [at, shard] of shards.entries()) {
       const [item, number] = [`shard ${at}`, routes.numberOf(shard)]
-      // Use only a part of the remaining time, so that a shard without a quorum leaves time for the other shards.
+      // Use only a part of the remaining time, so that a shard without a quorum leaves time for the
+      // other shards.
       const call: ShardCall = (request, host) =>
         handle().send(number, request, {
           host,
@@ -119,19 +134,24 @@ export class StoreVerifier {
 }
 
 /**
- * The revision of a shard, or `undefined` if the shard must not be compared. A shard without a ledger is unused, or still
- * replays commands as release 0.2.0 did, and would block while it takes a digest. A shard that a reshard is filling or has
- * sealed does not serve.
+ * Returns the revision of a shard, or `undefined` if the periodic comparison must skip the shard.
+ *
+ * A shard is skipped if it has no `ledger`, which holds its version and revision. Such a shard is
+ * either unused, or still runs each command on every replica as release 0.2.0 did, and would then
+ * block while it computes a digest. A shard is also skipped if it does not serve, because a reshard
+ * is still copying records into it or has retired it.
  */
 function revisionOf({ program: { machine } }: StoreShard): number | undefined {
   return machine.handover === undefined ? machine.ledger?.revision : undefined
 }
 
 /**
- * Proposes a mark that only counts for the replicas that expect it, so that a replay of the log computes no digests.
+ * Sends a token to each voter, and then proposes a mark with that token. Only replicas that have
+ * received the token compute a digest, so replaying the log after a restart computes none.
  *
- * Another release may encode an equal state differently, so its replicas are left out. Another definition of the store
- * makes no difference, since replicas apply effects, and run no function.
+ * Replicas on a different Quorate release are left out, because they may encode an equal state
+ * differently. Replicas with a different definition of the store can still be compared, because
+ * replicas only apply the changes that a command made, and do not run the command.
  */
 async function announcedMark(
   call: ShardCall,
@@ -169,7 +189,8 @@ async function verifyShard(
   const refetches = await Promise.allSettled(
     differing.map(({ host }) => call(tagged(TAGS.refetch), host)),
   )
-  // Compare again, because a replica may have fetched its state from another replica that also differs.
+  // Compare again to confirm the repair, because a replica may have fetched its new state from
+  // another replica that also differs from the majority.
   const after = await mark()
     .then((next) => compare(call, next, voters))
     .catch((error: unknown) => ({ replicas: voters.map((host) => unknown(host, error)) }))
@@ -178,14 +199,17 @@ async function verifyShard(
     if (refetch === undefined) return before
     if (refetch.status === 'rejected')
       return { ...before, error: (refetch.reason as Error).message }
-    // The difference must be reported even if the repair cannot be confirmed.
+    // Report the replica as `different` unless the second comparison has confirmed the repair.
     const now = after.replicas[at] as Finding
     return { ...now, result: now.result === 'equal' ? 'restored' : 'different' }
   })
   return { ...found, replicas }
 }
 
-/** The findings are in the order of the voters. */
+/**
+ * Fetches each voter's digest at the mark, and compares the digests. The results are in the order
+ * of `voters`.
+ */
 async function compare(
   call: ShardCall,
   { index, absent }: Mark,

@@ -3,13 +3,19 @@ import { QuorateError } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
 import type { Limits } from './options.ts'
 
-/** How long an account is kept after its last connection ends. Otherwise reconnecting would reset the rate limits. */
+/**
+ * How long a user's account is kept after the user's last connection ends. If the account were
+ * deleted at once, the user could reset the rate limits by reconnecting.
+ */
 const IDLE_MS = 60_000
 const SESSIONS_PER_SECOND = 1
 /** The prefix of every error message about a per-user limit. */
 export const USER_LIMIT = 'a user is limited to'
 
-/** A token bucket. It can be overdrawn, so that a batch larger than the burst still passes. */
+/**
+ * A token bucket. Its balance can go negative, so that a batch with more calls than the burst size
+ * is still accepted.
+ */
 class Rate {
   readonly #clock: Clock
   readonly #perMs: number
@@ -36,7 +42,7 @@ class Rate {
   }
 }
 
-/** The usage of one user. Its methods throw `LIMIT_EXCEEDED`. */
+/** Tracks the usage of one user. Its methods throw `LIMIT_EXCEEDED` if the user exceeds a limit. */
 export class Account {
   connections = 0
   readonly #clock: Clock
@@ -44,7 +50,10 @@ export class Account {
   readonly #calls: Rate
   readonly #sessions = new Map<string, Rate>()
   #subscriptions = 0
-  /** The rate limit error. It is reused, because capturing a stack trace for each refusal would make a flood expensive. */
+  /**
+   * The cached error for exceeding the call rate. It is reused, because capturing a stack trace for
+   * each refusal would make a flood of requests expensive for the host.
+   */
   #tooFast: QuorateError | undefined
 
   constructor(clock: Clock, limits: Limits) {
@@ -60,15 +69,19 @@ export class Account {
     this.charge(1)
   }
 
-  /** Counts further calls in an admitted request. */
+  /** Counts the additional calls of a request that `admit` has accepted. Never throws. */
   charge(count: number): void {
     this.#calls.charge(count)
   }
 
   /**
-   * Limits the rate at which a user opens sessions on a shard. A shard keeps its 4,096 most recently used sessions, and a
-   * command whose session is evicted before its retry has an unknown outcome. At this rate, evicting the sessions of other
-   * users takes far longer than a retry.
+   * Limits the rate at which a user opens sessions on a shard, so that the user cannot evict the
+   * sessions of other users quickly.
+   *
+   * A shard uses a client's session to recognize retried commands, and keeps only the 4,096 most
+   * recently used sessions. If a session is evicted before a retry arrives, the command's outcome
+   * is unknown. At the allowed rate, evicting a session takes far longer than a client takes to
+   * retry.
    */
   openSession(shard: string): void {
     const rate =
@@ -89,7 +102,7 @@ export class Account {
   }
 }
 
-/** The users who are connected, or were recently. */
+/** The accounts of the users who are connected or have recently disconnected. */
 export class Accounts {
   readonly #clock: Clock
   readonly #limits: Limits
@@ -108,7 +121,7 @@ export class Accounts {
     return account
   }
 
-  /** @throws QuorateError `LIMIT_EXCEEDED` */
+  /** @throws QuorateError `LIMIT_EXCEEDED` if the user already has `connectionsMax` connections */
   connect(user: string): void {
     this.#idleSinceMs.delete(user)
     for (const [idle, sinceMs] of this.#idleSinceMs) {

@@ -1,19 +1,26 @@
-// Calls the application's `authenticate`, which may throw, hang or return an invalid result. Such a failure neither admits a
-// user nor signs one out: only an explicit refusal is final.
+// Calls the application's `authenticate` function, which may throw, hang or return an invalid
+// result. After such a failure, a new user is not admitted, but a user who is already signed in
+// stays signed in. Only an explicit refusal counts as an invalid token.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Logger, Timer } from '@quorate/core'
 import type { AuthenticateEndUser, EndUser } from './options.ts'
 
-/** Below the client's handshake timeout, so that the client learns the cause. */
+/**
+ * The time limit of `authenticate`. It is shorter than the client's handshake timeout, so that the
+ * client receives the host's error instead of timing out.
+ */
 const TIMEOUT_MS = 4_000
 const SIGN_IN_MAX_MS = 3_600_000
 const CONCURRENT_MAX = 1_024
 const USER_LENGTH_MAX = 256
 const LOG_EVERY_MS = 10_000
-/** As milliseconds, this value is a date in 1973. A smaller `expiresAt` is probably in seconds, like the `exp` of a JWT. */
+/**
+ * An `expiresAt` below this value was probably given in seconds by mistake, like the `exp` claim of
+ * a JWT. Read as milliseconds, this value is a date in 1973.
+ */
 const SECONDS_BELOW = 1e11
 
-/** An accepted token. */
+/** The result of accepting a token: its user, and how long the sign-in remains valid. */
 export interface SignIn {
   readonly user: string
   readonly validMs: number
@@ -34,14 +41,18 @@ export class Authenticator {
   }
 
   /**
-   * Whether too many checks are running to accept a new connection. Token renewals are exempt, so that unauthenticated
-   * clients cannot cause users to be disconnected.
+   * Whether so many calls of `authenticate` are running that new connections must be refused. Token
+   * renewals are never refused for this reason, so a flood of unauthenticated clients cannot
+   * disconnect users who are signed in.
    */
   get isBusy(): boolean {
     return this.#timeouts.size >= CONCURRENT_MAX
   }
 
-  /** Resolves with `undefined` for a refused or expired token. Rejects with `UNAVAILABLE` if the token could not be checked. */
+  /**
+   * Resolves with `undefined` for a refused or expired token. Rejects with `UNAVAILABLE` if the
+   * token could not be checked.
+   */
   async check(token: string): Promise<SignIn | undefined> {
     try {
       const result = await this.#call(token)
@@ -54,7 +65,8 @@ export class Authenticator {
           'authenticate has failed; to refuse a token, return undefined',
         )
       }
-      // Hide the application's error from the client, because it may reveal details of the application's database.
+      // Hide the application's error from the client, because it may reveal details of the
+      // application's database.
       throw new QuorateError('UNAVAILABLE', "the token could not be checked; see the host's log")
     }
   }
@@ -79,7 +91,8 @@ export class Authenticator {
   }
 
   #signInOf({ user, expiresAt = Infinity }: EndUser): SignIn | undefined {
-    // An empty name would look like a host's own call to the store's functions.
+    // Reject an empty user name too. The store's functions could mistake such a caller for a host,
+    // whose calls have no user.
     if (typeof user !== 'string' || user === '' || user.length > USER_LENGTH_MAX)
       throw new TypeError(`it must return { user }, with 1 to ${USER_LENGTH_MAX} characters`)
     const atMs = Number(expiresAt)

@@ -1,36 +1,41 @@
-// What an application decides about its end users: who they are, and how much each may use.
+// The options with which an application authenticates its end users and limits their usage.
 import type { MaybePromise } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 
-/** The holder of a valid token. */
+/** The user whom a valid token identifies. */
 export interface EndUser {
-  /** Becomes `this.user`: a stable id of 1 to 256 characters. */
+  /** A stable user ID of 1 to 256 characters. Commands and queries see it as `this.user`. */
   readonly user: string
   /**
    * When the token expires, in milliseconds since 1970.
    *
-   * The host asks for a fresh token before then, and at least once an hour.
+   * The host asks the client for a fresh token before this time, and at least once an hour.
    */
   readonly expiresAt?: number | Date | undefined
 }
 
 /**
- * Returns the holder of a token, or `undefined` to refuse the token.
+ * Returns the user whom a token identifies, or `undefined` to refuse the token.
  *
- * If the function throws or takes more than four seconds, the host logs that, and the client retries.
+ * If the function throws or takes more than four seconds, the host logs the failure, and the client
+ * retries.
  */
 export type AuthenticateEndUser = (token: string) => MaybePromise<EndUser | null | undefined>
 
-/** What one end user may use of one host, over all connections. */
+/**
+ * The limits of each end user on one host. They apply to all of the user's connections together.
+ */
 export interface EndUserLimits {
   /**
-   * Commands, queries and new subscriptions per second, after a burst of twice as many. Further calls wait in the client.
+   * Maximum number of commands, queries and new subscriptions per second.
+   *
+   * A burst of twice this number is allowed. Calls beyond the limit wait in the client.
    *
    * @defaultValue `100`
    */
   readonly callsPerSecond?: number | undefined
   /**
-   * Maximum size of a call, from 1,024 bytes.
+   * Maximum size of a call, in bytes. It must be at least 1,024.
    *
    * @defaultValue `65_536`
    */
@@ -42,15 +47,19 @@ export interface EndUserLimits {
    */
   readonly connectionsMax?: number | undefined
   /**
-   * Maximum number of subscriptions. `watch.all()` takes one per shard.
+   * Maximum number of subscriptions. `watch.all()` counts as one subscription per shard.
    *
    * @defaultValue `256`
    */
   readonly subscriptionsMax?: number | undefined
   /**
-   * Maximum bytes that a user's commands may add to each shard of a store, through all hosts. Deleted data no longer counts.
+   * Maximum number of bytes that a user's commands may add to each shard of a store.
    *
-   * Set it for a public application. Otherwise one user can fill the quota. It also reserves a tenth of the quota for other callers.
+   * The limit covers the user's commands through all hosts. Data that has been deleted does not
+   * count.
+   *
+   * Set this limit in a public application, or a single user can fill the whole quota. Setting it
+   * also reserves a tenth of the quota for callers that are not end users.
    *
    * @defaultValue `Infinity`
    */

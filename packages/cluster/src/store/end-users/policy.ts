@@ -1,5 +1,6 @@
-// The restrictions of an end user's connection, compared with the client port: fewer kinds of requests, per-user limits, and
-// responses that reveal nothing about the cluster.
+// Restricts the connection of an end user. Compared with a connection to the client port, it
+// accepts fewer kinds of requests, enforces per-user limits, and removes details about the cluster
+// from responses.
 import { QuorateError } from '@quorate/core'
 import type { Clock, ErrorCode, ShardId, Unsubscribe } from '@quorate/core'
 import { MOVED, isBugResponse, isErrorResponse } from '@quorate/runtime/internal'
@@ -22,7 +23,10 @@ const KINDS: readonly StoreRequest['kind'][] = [
   'stream',
   'reshards',
 ]
-/** The errors whose messages end users may see. Other messages can name hosts, addresses and files. */
+/**
+ * The error codes whose messages end users may see. The messages of other errors can contain host
+ * names, addresses and file paths.
+ */
 const CALLER_ERRORS: readonly ErrorCode[] = [
   'INVALID_ARGUMENT',
   'LIMIT_EXCEEDED',
@@ -31,7 +35,10 @@ const CALLER_ERRORS: readonly ErrorCode[] = [
   'WIRE_VERSION_MISMATCH',
 ]
 const HIDDEN = 'the store cannot serve this request now'
-/** The minimum age of a connection that is closed for a stall. It limits how often a client reconnects while all hosts fail. */
+/**
+ * How long a connection must have been open before `onStall` may close it. This limits how often a
+ * client reconnects when no host can reach the shard.
+ */
 const CONNECTION_MIN_MS = 3_000
 const NEWLINE = 0x0a
 
@@ -41,7 +48,7 @@ interface PolicyContext {
   readonly callBytesMax: number
   readonly bytesPerShardMax: number
   readonly strictErrors: boolean
-  /** Ends the connection once its calls have their responses. */
+  /** Closes the connection after the responses to its calls in flight have been sent. */
   drain(reason: string): void
 }
 
@@ -59,8 +66,9 @@ export class EndUserPolicy implements SessionPolicy {
   admit({ kind, payload }: StoreRequest): void {
     const { account, callBytesMax } = this.#context
     if (kind === 'hello') return
-    // `receive` is exempt from the rate limit, since a stream has only one such request at a time. Refusing it would delay
-    // the subscription results of a user who sends many commands.
+    // A `receive` request polls for subscription results, and is exempt from the rate limit. It
+    // cannot flood the host, because a stream has only one such request at a time. Refusing it
+    // would delay the subscription results of a user who sends many commands.
     if (kind === 'stream' && decodeStreamFrame(payload).type === 'receive') return
     account.admit()
     if (!KINDS.includes(kind)) {
@@ -83,7 +91,11 @@ export class EndUserPolicy implements SessionPolicy {
     return account.subscribe()
   }
 
-  /** Closes the connection, because a client behind a load balancer can reach another host only by reconnecting. */
+  /**
+   * Called when a call or subscription has been unable to reach its shard from this host. It closes
+   * the connection, because a client behind a load balancer can try another host only by
+   * reconnecting.
+   */
   onStall(): void {
     const { clock, drain } = this.#context
     if (clock.now() - this.#openedMs >= CONNECTION_MIN_MS) drain('try another host')
@@ -95,13 +107,18 @@ export class EndUserPolicy implements SessionPolicy {
   }
 
   error({ code, message, retryable }: ReplyError): ReplyError {
-    // A retryable limit other than a per-user limit means a full queue within the cluster, so its message is hidden.
+    // A retryable error that is not about a per-user limit means that the cluster is overloaded,
+    // for example that a queue is full. Its message describes the cluster, so hide it.
     const isOverload = retryable && !message.startsWith(USER_LIMIT)
     const shown = CALLER_ERRORS.includes(code) && !isOverload ? message : HIDDEN
     return { code, message: shown, retryable, leader: undefined, epoch: 0 }
   }
 
-  /** The application's deliberate errors pass unchanged. Other errors may lose their message, but keep their name and code. */
+  /**
+   * Returns the version of a function's response that an end user may see. Results, and errors that
+   * the application threw deliberately, pass unchanged. For other errors, the message may be
+   * replaced with a generic one, but the name and code are kept.
+   */
   response(response: string, isFromCluster: boolean = false): string {
     if (!isErrorResponse(response) || response === MOVED) return response
     const { error, isBug } = JSON.parse(response) as Response & Pick<Required<Response>, 'error'>

@@ -1,4 +1,5 @@
-// Serves custom stores to the users of an application, on a listener that may face the internet (ADR 102).
+// Serves custom stores to the end users of an application, on a listener that may be exposed to the
+// internet.
 import { QuorateError } from '@quorate/core'
 import type { ClientListener, Closeable } from '@quorate/core'
 import { checkOptionNames } from '@quorate/core/internal'
@@ -21,14 +22,23 @@ export interface ServeEndUsersOptions extends Pick<
   ServeStoresOptions<StoreClient<unknown, unknown> | PerKeyClient<unknown, unknown>>,
   'cluster' | 'stores'
 > {
-  /** Accepts clients, and decides on origins and TLS: `webSocketListener({ port, path: '/stores', origins, tls })`. */
+  /**
+   * The listener that accepts client connections. It also determines the allowed origins and TLS,
+   * as in `webSocketListener({ port, path: '/stores', origins, tls })`.
+   */
   readonly listener: ClientListener
-  /** Checks each token. The user names that it returns must not be used on another port of these stores. */
+  /**
+   * Checks a client's token and returns its user.
+   *
+   * The user names that it returns must differ from the user names on any other port that serves
+   * these stores, because a store tells users apart only by name.
+   */
   readonly authenticate: AuthenticateEndUser
-  /** What one user may use of this host. */
+  /** The usage limits of each user on this host. */
   readonly limits?: EndUserLimits | undefined
   /**
-   * Hides the message of every error whose type suggests a bug, such as `TypeError`, even if a function throws it deliberately.
+   * Hides the message of every error whose type suggests a bug, such as `TypeError`, even if a
+   * function throws it deliberately.
    *
    * @defaultValue `false`
    */
@@ -45,9 +55,10 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
 }
 
 /**
- * Serves the calls and subscriptions of custom stores to users whom `authenticate` accepts.
+ * Serves the calls and subscriptions of custom stores to the users that `authenticate` accepts.
  *
- * Clients cannot call internal commands, or list keys, timers or hosts. With `openStore`, pass `endUsers` instead.
+ * These clients cannot call internal commands, and cannot list keys, timers or hosts. If you use
+ * `openStore`, pass its `endUsers` option instead of calling this function.
  *
  * @returns The server. Close the server before the stores.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.

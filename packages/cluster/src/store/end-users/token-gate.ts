@@ -1,5 +1,7 @@
-// Sits between the listener and the connection server. The server gets a connection only once its token is accepted, and
-// loses it when the token expires, so an unauthenticated client reaches no code of the store protocol.
+// Authenticates each connection to an end-user port before the store server sees it. The gate
+// passes a connection to the server only after its token is accepted, and closes the connection
+// when the token expires. An unauthenticated client therefore never reaches the code of the store
+// protocol.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
 import { errorReply } from '../../protocol/reply.ts'
@@ -10,7 +12,11 @@ import type { Authenticator, SignIn } from './authenticator.ts'
 
 const SIGN_IN_TIMEOUT_MS = 5_000
 const HELLO_BYTES_MAX = 256
-/** The host asks for a fresh token this long before the expiry, and again whenever half of the remaining time has passed. */
+/**
+ * How long before a token expires the host first asks for a fresh token. For a short-lived token,
+ * it asks halfway through the token's validity instead. Until it accepts a fresh token, it asks
+ * again each time half of the remaining time has passed.
+ */
 const RENEW_BEFORE_MS = 60_000
 const RENEW_PAUSE_MIN_MS = 100
 
@@ -18,11 +24,11 @@ interface GateContext {
   readonly clock: Clock
   readonly authenticator: Authenticator
   readonly accounts: Accounts
-  /** Hands a connection to the server. */
+  /** Passes an authenticated connection to the store server. */
   accept(connection: Connection): ConnectionHandlers
 }
 
-/** One connection to an end-user port. */
+/** Handles the sign-in and token renewals of one connection to an end-user port. */
 export class TokenGate implements ConnectionHandlers {
   readonly #context: GateContext
   readonly #connection: Connection
@@ -33,8 +39,8 @@ export class TokenGate implements ConnectionHandlers {
   #expiry: Timer
   #renewal: Timer | undefined
   /**
-   * Whether a token request is outstanding. Each request allows one token, so a client cannot trigger extra calls of
-   * `authenticate`.
+   * Whether the host has asked for a token and has not received it yet. The host checks only one
+   * token per request, so a client cannot trigger extra calls of `authenticate`.
    */
   #wantsToken = false
   #isClosed = false
@@ -51,10 +57,11 @@ export class TokenGate implements ConnectionHandlers {
       this.#wantsToken = false
       this.#signIn(readToken(frame)).catch((error: unknown) => this.#refuse(error))
     } else if (this.#server !== undefined) {
-      // Drop a surplus token. A slow client may respond to both a token request and its retry.
+      // Forward the frame, unless it is a token that the host is not waiting for. A slow client may
+      // send such a token by responding to both a token request and its retry.
       if (!isTokenFrame(frame)) this.#server.onFrame(frame)
     } else if (this.#hello === undefined && frame.length <= HELLO_BYTES_MAX) {
-      // Copy the frame, because a view would keep the whole message in memory.
+      // Copy the frame. It may be a view of a larger message, and would keep all of it in memory.
       this.#hello = new Uint8Array(frame)
       this.#askForToken()
     } else this.#end('a request before the sign-in')
@@ -120,7 +127,11 @@ export class TokenGate implements ConnectionHandlers {
     this.#connection.send(tokenRequest())
   }
 
-  /** Refuses a failed sign-in. A user whose renewal could not be checked stays connected until the current token expires. */
+  /**
+   * Sends the error of a failed first sign-in to the client, and closes the connection. It does
+   * nothing if a renewal could not be checked, so that user stays connected until the current token
+   * expires.
+   */
   #refuse(error: unknown): void {
     if (this.#isClosed || this.#server !== undefined) return
     const frames = new FrameBuilder()

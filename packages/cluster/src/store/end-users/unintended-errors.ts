@@ -1,5 +1,7 @@
-// Recognizes errors that a store function cannot have meant for end users. Applications throw the same error types as the
-// JavaScript engine and the cluster, so only the message tells them apart. `strictErrors` does not depend on this list.
+// Recognizes errors that the JavaScript engine or the cluster raised, so that their messages can be
+// hidden from end users. An application may deliberately throw errors of the same types, such as
+// `TypeError`, so only the message shows where an error came from. With `strictErrors`, errors are
+// hidden by their type, and this list is not used.
 import type { Response } from '@quorate/runtime/internal'
 
 const MESSAGES = new Map<string, readonly RegExp[]>([

@@ -1,28 +1,42 @@
-// The caller's side of `each`: its options and types, and the iteration over the pages of results.
+// The client side of `each`, which runs a query on every record in a key range. This file has its
+// options and types, and the iterator that fetches the results page by page.
 import { abortError } from '@quorate/core'
 import type { CallOptions, KeyPart } from '@quorate/core'
 import { parsedValueOf } from '@quorate/runtime/internal'
 import { EACH_KEYS_MAX } from './key-range.ts'
 import type { KeyRange } from './key-range.ts'
 
-/** The first page is small, so that a loop that ends early has run the query on few records. */
+/**
+ * The number of keys in the first page. It is small, so that little work is wasted if the caller
+ * leaves the loop early.
+ */
 const FIRST_PAGE_KEYS = 128
 
-/** Options of {@link EachClient.each}. `timeoutMs` limits each page, and `signal` the whole iteration. */
+/**
+ * Options of {@link EachClient.each}. `timeoutMs` applies to each page separately, and `signal`
+ * aborts the whole iteration.
+ */
 export interface EachOptions extends CallOptions {
   /** Reads only the keys that begin with this string, or the tuples that begin with these parts. */
   readonly prefix?: string | readonly KeyPart[] | undefined
-  /** Reads only later keys. To resume, pass the last key that you have handled, or {@link EachResults.cursor}. */
+  /**
+   * Reads only the keys that sort after this key. To resume an iteration, pass the last key that
+   * you have handled, or {@link EachResults.cursor}.
+   */
   readonly after?: string | readonly KeyPart[] | undefined
 }
 
 /**
- * The keys and results of a query, in the order of `keys()`. A tuple is the string that it is stored as.
+ * Yields each key with the query's result for that key, in the same order as `keys()`. A tuple key
+ * is yielded as the single string in which it is stored.
  *
- * @typeParam Result - what the query returns for a record that it does not leave out
+ * @typeParam Result - the query's return type, without `undefined`
  */
 export interface EachResults<Result> extends AsyncIterableIterator<[key: string, result: Result]> {
-  /** The `after` that resumes this iteration, on any client and at any later time. It also passes records that were left out. */
+  /**
+   * The current position. Pass it as `after` to resume this iteration, on any client and at any
+   * later time. The cursor also advances past records for which the query returned `undefined`.
+   */
   readonly cursor: string | undefined
 }
 
@@ -41,21 +55,27 @@ export type EachQueries<Queries> = {
 }
 
 /**
- * What the clients of a store with `perKey` have besides `PerKeyClient`.
+ * The `each` method, which clients of a store with `perKey` have in addition to the methods of
+ * `PerKeyClient`.
  *
  * @typeParam Queries - the queries of the store, by name
  */
 export interface EachClient<Queries> {
   /**
-   * Returns queries that run on every record of a prefix, and yield keys and results in key order.
+   * Returns queries that run on every record whose key has a given prefix, and yield the keys and
+   * results in key order.
    *
-   * A record is left out if the query returns `undefined`. The results are not a snapshot: each record is read at its own
-   * moment, and one that is created or deleted meanwhile may be missing. Every other record is read once, also during a
-   * failover or reshard.
+   * A record is left out if the query returns `undefined` for it. The results are not a consistent
+   * snapshot, because the records are read at different moments. A record that is created or
+   * deleted during the iteration may be missing. Every other record is read exactly once, even
+   * during a failover or reshard.
    *
-   * If the query throws or exceeds `functionTimeoutMs`, the loop gets the earlier results, and then that error, with the
-   * record's key as `error.key`. To skip the record, pass that key as `after`.
-   * A remote client needs the permission of `keys()`, and of the query for each key. End users may not call it.
+   * If the query throws or exceeds `functionTimeoutMs` for a record, the loop first receives the
+   * results for the earlier keys, and then throws the error. `error.key` is the key of that record.
+   * To skip the record, start again with that key as `after`.
+   *
+   * A remote client needs permission to call `keys()`, and permission to run the query on each key.
+   * End users cannot call `each`.
    *
    * @throws `ABORTED` from the loop if `signal` is aborted.
    * @throws `NOT_SUPPORTED` from the loop if it reaches a host of release 0.6.0 or earlier.
@@ -73,20 +93,27 @@ export interface EachClient<Queries> {
   each(options?: EachOptions): EachQueries<Queries>
 }
 
-/** One page, as hosts send it in JSON. It may have no keys, although more pages follow. */
+/**
+ * One page of results, which a host sends as JSON. A page can be empty even if more pages follow.
+ */
 export interface EachPage {
   readonly keys: readonly string[]
   /** The result for each of the keys. */
   readonly values: readonly unknown[]
-  /** The number of keys that the page covers, including those left out. */
+  /**
+   * The number of keys that were queried, including those for which the query returned `undefined`.
+   */
   readonly count: number
-  /** The `after` of the next page; absent on the last page. */
+  /** The value to pass as `after` to get the next page. It is absent on the last page. */
   readonly next?: string | undefined
-  /** Present if the query has thrown for the first key. */
+  /**
+   * The key and the error response, if the query threw for the first key of the page. If it throws
+   * for a later key, the page ends before that key instead.
+   */
   readonly failure?: { readonly key: string; readonly response: string }
 }
 
-/** Throws the error of the page's query, with its key. */
+/** Parses a page. If the page reports a failure, throws that error with the key in `error.key`. */
 export function parsedPage(json: string): EachPage {
   const page = JSON.parse(json) as EachPage
   try {
@@ -97,7 +124,10 @@ export function parsedPage(json: string): EachPage {
   return page
 }
 
-/** Reads a page only when the loop needs it, so nothing is left to cancel when the loop ends. */
+/**
+ * Returns the iterator for `each`. It fetches a page only when the loop asks for more results, so
+ * no request is in flight when the loop ends.
+ */
 export function eachResults(
   { prefix, after }: KeyRange,
   signal: AbortSignal | undefined,
@@ -118,8 +148,9 @@ export function eachResults(
       }
       if (next === undefined) return
       cursor = next
-      // Size the next page by this one. Slow queries and large results end a page early, which wastes its remaining listed
-      // keys.
+      // Limit the next page to four times the number of keys that this page covered. Slow queries
+      // or large results make the host end a page early, and listing the keys that it then does not
+      // query is wasted work.
       limit = Math.min(4 * count, EACH_KEYS_MAX)
     }
   }

@@ -6,7 +6,7 @@ import type { CallOptions, KeyPart } from '@quorate/core'
 
 /** The maximum number of keys in a page. */
 export const PAGE_KEYS_MAX = 1_000
-/** The maximum number of keys that a page of `each` covers. */
+/** The maximum number of keys that `each` queries for one page. */
 export const EACH_KEYS_MAX = 4_096
 
 export interface KeyRange {
@@ -19,7 +19,7 @@ export interface KeyRange {
 export interface StoreKeysOptions extends CallOptions {
   /** Lists only the keys that begin with this string, or the tuples that begin with these parts. */
   readonly prefix?: string | readonly KeyPart[] | undefined
-  /** Lists only later keys. Pass `next` of the previous page. */
+  /** Lists only the keys that sort after this key. Pass the `next` value of the previous page. */
   readonly after?: string | undefined
   /**
    * The page size, at most 1,000.
@@ -31,13 +31,20 @@ export interface StoreKeysOptions extends CallOptions {
 
 /** A result of {@link PerKeyClient.keys}. */
 export interface StoreKeysPage {
-  /** The keys, in the order of `<` on strings. A tuple is listed as the string that it is stored as. */
+  /**
+   * The keys, sorted as JavaScript compares strings. A tuple key is listed as the single string in
+   * which it is stored.
+   */
   readonly keys: string[]
-  /** The `after` of the next page; absent on the last page. */
+  /** The value to pass as `after` to get the next page. It is absent on the last page. */
   readonly next?: string | undefined
 }
 
-/** @throws QuorateError `INVALID_ARGUMENT` */
+/**
+ * Validates a key range and fills in its defaults.
+ *
+ * @throws QuorateError `INVALID_ARGUMENT`
+ */
 export function checkedRange(
   { prefix = '', after, limit = 100 }: Partial<Record<keyof KeyRange, unknown>>,
   limitMax: number = PAGE_KEYS_MAX,
@@ -54,7 +61,7 @@ export function checkedRange(
   }
 }
 
-/** The error of a listing in a store with `initial`. */
+/** Returns the error for calling `keys` or `each` on a store that is not defined with `perKey`. */
 export function noKeysError(): QuorateError {
   const message =
     'only a store with perKey can list its keys, or run a query on each; for this store, write a query'

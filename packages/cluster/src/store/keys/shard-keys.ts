@@ -1,5 +1,7 @@
-// Lists the keys of one replica in order. The first listing builds an index in short steps, and each change then updates it,
-// so a store that is never listed has no index. Records on disk need no index.
+// Lists the keys of one replica in sorted order. Records in memory need a sorted index for this.
+// The first listing builds the index in short steps, and every later change updates it, so a store
+// that is never listed has no index. Records on disk need no index, because the database keeps them
+// sorted.
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { ProgramMachine } from '@quorate/runtime/internal'
@@ -7,11 +9,14 @@ import type { KeyRange, StoreKeysPage } from './key-range.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 const STEP_KEYS = 1_024
-/** The total length of a page's keys, in characters, after which the page ends early. */
+/** A page ends early once the total length of its keys exceeds this number of characters. */
 const PAGE_LENGTH_MAX = 131_072
 
 interface Index {
-  /** The indexed records. A snapshot or a restore replaces this object, which invalidates the index. */
+  /**
+   * The records that the index was built from. Loading a snapshot or restoring a backup gives the
+   * state machine a new `records` object, which makes the index invalid.
+   */
   readonly records: ProgramMachine['records']
   readonly sorted: SortedKeys
   building?: Promise<void> | undefined
@@ -32,10 +37,14 @@ export class ShardKeys {
     })
   }
 
-  /** Returns a page from the local state. The caller must pass a read barrier first. */
+  /**
+   * Returns a page of keys from this replica's state. The caller must first await a read barrier,
+   * so that the state is up to date.
+   */
   async list(range: KeyRange): Promise<StoreKeysPage> {
     const machine = this.#machine
-    // Read two extra keys: `after` itself, and one that shows whether another page follows.
+    // Read two keys more than the limit. The first key may be `after` itself, which is skipped, and
+    // the last key shows whether another page follows.
     const stored = machine.records.sortedKeys(firstOf(range), range.limit + 2)
     if (stored !== undefined) return pageOf(await firstKeys(stored, range), range)
     while (!this.#isClosed) {
@@ -66,7 +75,10 @@ export class ShardKeys {
     }
   }
 
-  /** Updates the index from the current record of a key, so build steps and changes may interleave in any order. */
+  /**
+   * Adds a key to the index or removes it, depending on whether its record currently exists. The
+   * result depends only on the current state, so records may change while the index is being built.
+   */
   #update({ records, sorted }: Index, key: string): void {
     if (records.has(key)) sorted.add(key)
     else sorted.delete(key)

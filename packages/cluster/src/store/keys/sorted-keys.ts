@@ -1,4 +1,5 @@
-// A sorted set of strings. It consists of short arrays, so that a change moves few elements however large the set is.
+// A sorted set of strings. It is stored as a list of short sorted arrays, called chunks, so that an
+// insertion or deletion shifts few elements even in a large set.
 const CHUNK_KEYS_MAX = 512
 
 export class SortedKeys {
@@ -22,13 +23,18 @@ export class SortedKeys {
     else chunk.splice(at, 1)
   }
 
-  /** The keys that are not less than `first`. The set must not change during the iteration. */
+  /**
+   * Yields the keys from `first` on, in ascending order. The set must not change during the
+   * iteration.
+   */
   *from(first: string): Generator<string> {
     for (let [index, at] = this.#find(first); index < this.#chunks.length; index++, at = 0)
       yield* (this.#chunks[index] as string[]).slice(at)
   }
 
-  /** The chunk that a key belongs in, and its position there. */
+  /**
+   * Returns the index of the chunk in which a key belongs, and the key's position in that chunk.
+   */
   #find(key: string): [number, number] {
     const index = Math.max(
       0,
@@ -38,7 +44,7 @@ export class SortedKeys {
   }
 }
 
-/** A binary search for the number of items that match, all of which must come first. */
+/** Counts the matching items by binary search. All matching items must precede all other items. */
 function countLeading<T>(items: readonly T[], matches: (item: T) => boolean): number {
   let [low, high] = [0, items.length]
   while (low < high) {

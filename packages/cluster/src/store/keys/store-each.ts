@@ -1,4 +1,7 @@
-// Computes one page of `each` on any host: lists the keys, checks their permissions, and runs the query at their shards (ADR 116).
+// Computes one page of results for `each`, which runs a query on every record in a key range. Any
+// host can do this: it lists the keys, checks the caller's permission for each key, and has the
+// keys' shards run the query. The shards are queried in rounds of a few shards each. ADR 116
+// explains the design.
 import type { CallOptions, Clock, MaybePromise, ShardId } from '@quorate/core'
 import { checkTimeout } from '@quorate/core/internal'
 import { MOVED, isErrorResponse, linesOf, movedError, ownTurn } from '@quorate/runtime/internal'
@@ -12,30 +15,53 @@ import { TAGS, taggedText } from '../tags.ts'
 import type { KeyRange, StoreKeysPage } from './key-range.ts'
 import { listPage } from './store-keys.ts'
 
-/** The size limit of a page, in characters. The result that exceeds it is the last of the page. */
+/**
+ * The size limit of a page, in characters. The page ends after the result that crosses this limit.
+ */
 const PAGE_LENGTH_MAX = 1_048_576
-/** The heap reserved for the results of a page and of its last round, as bytes and as text. */
+/**
+ * The heap to reserve while a page is computed. It is larger than the page, because the last round
+ * can return more results than fit, and results are held both as bytes and as strings.
+ */
 const PAGE_HEAP_BYTES = 16 * PAGE_LENGTH_MAX
-/** The permission checks and the queries of a page each get this fraction of the timeout, after which the page ends early. */
+/**
+ * The fraction of the call's timeout that the permission checks may take, and also the fraction
+ * that the queries may take. If either step takes longer, the page ends early.
+ */
 const STEP_RATIO = 1 / 8
 const PARALLEL_SHARDS = 8
-/** The approximate number of keys that are queried at once. More would finish sooner, but take CPU time from commands. */
+/**
+ * The approximate number of keys that are queried concurrently. A higher number would finish a page
+ * sooner, but would take CPU time away from commands.
+ */
 const PARALLEL_KEYS = 512
 /**
- * The first round asks one shard per this many keys. A client requests many keys only if the previous page has shown that the
- * query is fast.
+ * The first round queries one shard for each `KEYS_PER_FIRST_SHARD` keys in the page. A large page
+ * can safely start with more shards, because a client requests a large page only after the previous
+ * page has shown that the query is fast.
  */
 const KEYS_PER_FIRST_SHARD = 256
 const PARALLEL_PERMITS = 64
-/** Permission checks yield to the event loop after this time, so that a synchronous policy does not block other calls. */
+/**
+ * Permission checks yield to the event loop after running for this long, so that a synchronous
+ * permission callback does not block other calls.
+ */
 const PERMITS_MS_MAX = 1
-/** The minimum number of keys to request from each shard, since a custom partitioner may put a whole prefix into one shard. */
+/**
+ * The minimum number of keys to list from each shard. An even share of the page could be too small,
+ * because a custom partitioner may put all keys with the prefix into one shard.
+ */
 const SHARD_KEYS_MIN = 128
 
-/** Throws or rejects to refuse the query for a key. */
+/**
+ * Checks whether the caller may run the query on a key. It throws or rejects to deny permission.
+ */
 export type KeyPermit = (key: string) => MaybePromise<void>
 
-/** Resolves with the JSON of an `EachPage`. `query` is a checked query without a key. */
+/**
+ * Runs `query` on one page of the keys in `range`, and resolves with the JSON of an `EachPage`.
+ * `query` must already be validated, and must not name a key.
+ */
 export async function queryEach(
   store: StoreAccess,
   range: KeyRange,
@@ -68,14 +94,19 @@ export async function queryEach(
     return callBudgetOf(host).run({ ...call, ...left(), disconnection }, async () => {
       await ownTurn(clock)
       const page = eachPageOf(listed, await responsesTo(clock, stepMs, keys, serving, ask))
-      // Yield first, because an embedded caller parses the page and runs its loop in the same turn of the event loop.
+      // Yield to the event loop before returning. A caller in this process parses the page and runs
+      // its loop as soon as this function returns, which would lengthen the current turn.
       await ownTurn(clock)
       return page
     })
   })
 }
 
-/** The JSON of an `EachPage`. It ends before the first key that has no response, or an error. */
+/**
+ * Builds the JSON of an `EachPage` from the listed keys and their responses. The page ends before
+ * the first key whose response is missing or is an error. If the very first response is an error,
+ * the page reports it as its `failure`.
+ */
 export function eachPageOf(
   listed: StoreKeysPage,
   responses: readonly (string | undefined)[],
@@ -102,7 +133,11 @@ export function eachPageOf(
   return `{"values":[${values.join()}],${JSON.stringify({ keys: found, count, next }).slice(1)}`
 }
 
-/** Returns the keys before the first refused key. Throws the refusal if the very first key is refused. */
+/**
+ * Checks the permission for the keys in order, and returns the leading keys that are permitted. It
+ * stops at the first denied key, or after `stepMs`. If the very first key is denied, it throws that
+ * error.
+ */
 async function permitted(
   clock: Clock,
   stepMs: number,
@@ -127,9 +162,12 @@ async function permitted(
 }
 
 /**
- * Returns the responses in the order of the keys, always including that of the first key. A shard responds for as many of its
- * keys as fit its limits, so each round asks the shards with the lowest remaining keys. The first rounds ask few shards,
- * because the query may be slow or its results large.
+ * Runs the query on the keys' shards, and returns the responses in key order. A key that was not
+ * queried has the response `undefined`, but the first key is always queried.
+ *
+ * A shard responds for only as many keys as fit its limits, so the work proceeds in rounds. Each
+ * round asks the shards that hold the lowest keys still without a response. The first rounds ask
+ * only a few shards, because the query may be slow or its results may be large.
  */
 async function responsesTo(
   clock: Clock,

@@ -1,4 +1,5 @@
-// Lists the keys of a whole store from any host, by merging one page of each shard.
+// Lists the keys of a whole store from any host, by fetching one page of keys from each shard and
+// merging the pages.
 import type { CallOptions } from '@quorate/core'
 import { checkTimeout } from '@quorate/core/internal'
 import { fromJson, toJson } from '../../backup/section-protocol.ts'
@@ -11,7 +12,7 @@ import { servingUnder } from '../store-access.ts'
 import type { ServingShards, StoreAccess } from '../store-access.ts'
 
 const PARALLEL_SHARDS = 16
-/** The memory that one shard's page of long keys takes, as JSON and in parsed form. */
+/** The heap to reserve for one shard's page of long keys, both as JSON and as parsed strings. */
 const SHARD_PAGE_BYTES = 524_288
 
 export async function listStoreKeys(
@@ -25,7 +26,12 @@ export async function listStoreKeys(
   )
 }
 
-/** @param shardLimit - the limit per shard; a value below `range.limit` lists fewer surplus keys, but may shorten the page */
+/**
+ * Fetches a page of keys from every shard, and merges them into one page.
+ *
+ * @param shardLimit - the number of keys to request from each shard. A value below `range.limit`
+ *   saves fetching keys that the merge would discard, but may make the merged page shorter.
+ */
 export async function listPage(
   { cluster, exists }: StoreAccess,
   { shards, send }: ServingShards,
@@ -61,7 +67,11 @@ export async function listPage(
   return page
 }
 
-/** A page with `next` says nothing about later keys, so the merged page must not go beyond it. */
+/**
+ * Merges two sorted pages. If a page has `next`, its shard has further keys that were not fetched.
+ * To avoid skipping those keys, the merged page does not go beyond the lower `next` of the two
+ * pages.
+ */
 function merged(one: StoreKeysPage, other: StoreKeysPage, limit: number): StoreKeysPage {
   const [end] = [one.next, other.next].filter((next) => next !== undefined).sort()
   const [a, b] = [keysUpTo(one, end), keysUpTo(other, end)]

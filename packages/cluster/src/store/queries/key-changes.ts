@@ -1,13 +1,21 @@
-// The keys that have changed lately on one replica of a store with `perKey`, so that only their subscriptions run again.
-// A cursor is a position in one history of one replica. A reader whose cursor is from another history, or is too old,
-// runs all its queries again. That one rule covers failovers, moves, restarts, snapshots, restores and new versions.
+// Keeps a history of the recently changed keys on one replica of a store with `perKey`, so that
+// only the queries subscribed to those keys need to run again.
+//
+// The readers of the history are the hosts that have subscriptions. Each reader holds a cursor,
+// which consists of the history's ID and a position in the history. If a cursor belongs to another
+// history or is too old, the changes are unknown, and the reader runs all of its queries again.
+// That rule also covers failovers, replica moves, restarts, snapshots, restores and new store
+// versions, so these events need no special handling.
 import { encodeUtf8 } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
 
 /** The capacity of a history. A full history drops its older half. */
 const CHANGES_MAX = 16_384
 
-/** Hashes keep the history and its reports small. A collision only causes an unnecessary run of a query. */
+/**
+ * Hashes a key. The history stores hashes instead of keys, to save memory and to keep responses
+ * small. A hash collision is harmless: it only makes a query run unnecessarily.
+ */
 export function keyHash(key: string): number {
   return murmur3.hash(encodeUtf8(key), 0) >>> 2
 }
@@ -15,26 +23,32 @@ export function keyHash(key: string): number {
 export class KeyChanges {
   readonly #newId: () => string
   /**
-   * The id of the history. It is `undefined` while there is no reader, so that a shard without subscriptions keeps no
-   * history.
+   * The ID of the current history. It is `undefined` until a reader asks for a cursor, so a shard
+   * without subscriptions records no changes.
    */
   #id: string | undefined
   #hashes: number[] = []
+  /** The number of old changes that have been dropped from the front of `#hashes`. */
   #forgotten = 0
-  /** The position of the newest cursor. */
+  /** The position of the cursor that was issued most recently. */
   #readUntil = 0
   /**
-   * The key that was added last, unless a cursor has been issued since. It filters duplicates, because a command reports its
-   * key once for each member that it changes.
+   * The key that was added last, or `undefined` if a cursor has been issued since. It is used to
+   * skip duplicates, because a command reports its key once for each property that it changes.
    */
   #unreadKey: string | undefined
 
-  /** @param newId - returns an id without spaces that no history of the shard has had */
+  /**
+   * @param newId - returns an ID that has no spaces and that no history of the shard has had before
+   */
   constructor(newId: () => string) {
     this.#newId = newId
   }
 
-  /** Notes that a key has changed; `undefined` stands for all keys. */
+  /**
+   * Records that a key has changed. `undefined` means that any key may have changed, and ends the
+   * current history.
+   */
   add(key: string | undefined): void {
     if (key === undefined) return this.#end()
     if (this.#id === undefined || key === this.#unreadKey) return
@@ -45,7 +59,7 @@ export class KeyChanges {
     if (this.#readUntil < this.#forgotten) this.#end()
   }
 
-  /** The position after all changes so far. */
+  /** Returns a cursor that points after the latest change. Starts a history if there is none. */
   cursor(): string {
     this.#id ??= this.#newId()
     this.#readUntil = this.#forgotten + this.#hashes.length
@@ -53,7 +67,10 @@ export class KeyChanges {
     return `${this.#id} ${this.#readUntil}`
   }
 
-  /** The hashes of the keys that have changed after a cursor; `undefined` if any key may have. */
+  /**
+   * Returns the hashes of the keys that have changed since `cursor`. Returns `undefined` if the
+   * cursor is too old or belongs to another history, in which case any key may have changed.
+   */
   since(cursor: string): readonly number[] | undefined {
     const [id, position] = cursor.split(' ')
     const from = Number(position) - this.#forgotten

@@ -1,5 +1,6 @@
-// Sends the queries of remote callers and subscriptions to a shard, one page at a time. A page shares a read barrier, and
-// its size bounds the responses that are in flight.
+// Queues the queries of remote callers and subscriptions, and sends them to their shard in batches,
+// called pages. Only one page is in flight at a time, which limits the memory that responses take.
+// The shard needs only one read barrier for all queries of a page.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, Clock, Timer } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
@@ -9,7 +10,10 @@ import { TAGS, taggedText } from '../tags.ts'
 const PAGE_QUERIES_MAX = 512
 /** The size limit of a page, in characters. A longer query is sent in a page of its own. */
 const PAGE_LENGTH_MAX = 65_536
-/** The timeout of a page doubles after each recent failure, since its queries may merely be slow. */
+/**
+ * The initial timeout of a page. It doubles after each recent failure, up to `PAGE_MS_MAX`, because
+ * the page may have failed only because its queries are slow.
+ */
 const PAGE_MS_MIN = 4_000
 const PAGE_MS_MAX = 64_000
 
@@ -23,11 +27,18 @@ interface Queued {
 
 type Send = (request: Uint8Array, options: CallOptions) => Promise<Uint8Array>
 
-/** The pending queries of one shard. Callers bound their number. */
+/**
+ * The queue of pending queries for one shard. It has no size limit, so its callers must limit how
+ * many queries they add.
+ */
 export class QueryQueue {
   readonly #clock: Clock
   readonly #send: Send
-  /** The pending queries by user. Users take turns at the front of a page, because a page ends early if its queries are slow. */
+  /**
+   * The pending queries, grouped by user. The order of the users rotates after each page. A shard
+   * responds only to the first queries of a page if they are slow, so a user who always came first
+   * could starve the other users.
+   */
   readonly #queued = new Map<string, Set<Queued>>()
   #isSending = false
   #failures = 0
@@ -38,7 +49,7 @@ export class QueryQueue {
     this.#send = send
   }
 
-  /** Runs a linearizable query. Both it and its response are one line of JSON. */
+  /** Runs a linearizable query. The query and its response are each one line of JSON. */
   run(user: string, query: string, timeoutMs?: number): Promise<string> {
     return new Promise((resolve, reject) => {
       const expire = (): void =>

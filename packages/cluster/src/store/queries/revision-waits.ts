@@ -1,4 +1,6 @@
-// Long polling for hosts with subscriptions: holds their requests until the state of this replica changes.
+// Implements the long polling with which a host that has subscriptions waits for changes to a
+// shard. The host sends the last revision that it knows, and this replica holds the request until
+// its state changes.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -8,15 +10,24 @@ import { includingProvisional } from '@quorate/runtime/internal'
 import { KeyChanges } from './key-changes.ts'
 import { protocolOf } from '../form-protocol.ts'
 
-/** The maximum time for which a request is held. The next request checks that the replica still reaches a quorum. */
+/**
+ * The maximum time for which a request is held. The host then polls again, and the new request
+ * verifies that the replica can still reach a quorum.
+ */
 export const HOLD_MS = 4_000
 
 /** The revision of a shard, and the host that has reported it. */
 export interface RevisionReport {
   readonly host: NodeId
-  /** With `perKey`, a cursor of {@link KeyChanges}. */
+  /**
+   * A value that changes whenever the state changes. In a store with `perKey`, it is a cursor of
+   * {@link KeyChanges}.
+   */
   readonly revision: number | string
-  /** The hashes of the keys that have changed since the requested revision. Without them, any key may have changed. */
+  /**
+   * The hashes of the keys that have changed since the revision in the request. If this field is
+   * absent, any key may have changed.
+   */
   readonly changed?: readonly number[] | undefined
 }
 
@@ -25,7 +36,7 @@ export class RevisionWaits {
   readonly #replica: Replica
   readonly #program: ProgramReplica
   readonly #keys: KeyChanges | undefined
-  /** The revision that the held requests know. */
+  /** The revision that was current when the waiting requests began to wait. */
   #heldAt = ''
   #changed: AbortController | undefined
 
@@ -47,14 +58,17 @@ export class RevisionWaits {
     )
   }
 
-  /** Responds with a {@link RevisionReport}: at once, unless the request names the current revision. */
+  /**
+   * Responds with a {@link RevisionReport}. If the request names the current revision, the response
+   * waits for a change, for at most `HOLD_MS`. Otherwise it is sent at once.
+   */
   async answer(request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const known = decodeUtf8(request)
     const isKnown = (): boolean => known === `${this.#revision()}`
     if (isKnown()) await this.#replica.readBarrier('quorum', options)
     if (isKnown()) {
-      // A large batch changes the revision some time before `onChange` fires, so requests for an older revision may still be
-      // held.
+      // Release any requests that are still waiting at an older revision. They can exist because a
+      // large batch changes the revision some time before `onChange` fires.
       if (this.#heldAt !== known) this.#wake()
       this.#heldAt = known
       await sleep(this.#clock, HOLD_MS, (this.#changed ??= new AbortController()).signal)

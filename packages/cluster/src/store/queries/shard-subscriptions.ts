@@ -1,6 +1,9 @@
-// This host's subscriptions to one shard (ADR 77). A replica reports each change, and the distinct queries then run again;
-// with `perKey`, only those of the changed keys. The runs of a query are linearizable and sequential, so its results
-// never go back in time.
+// Manages this host's subscriptions to one shard. The host long-polls a replica for changes. After
+// each change, it runs every distinct subscribed query again. In a store with `perKey`, it runs
+// only the queries on the keys that have changed.
+//
+// Each run of a query is linearizable, and starts only after the previous run has ended. A
+// subscriber therefore never gets an older result after a newer one. ADR 77 explains the design.
 import { decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -18,7 +21,10 @@ import type { Subscriber } from './watch-results.ts'
 const SUBSCRIBER_BYTES = 1_024
 const RETRY_MS = 100
 const STALLED_AFTER_MS = 3_000
-/** The pause after a round of queries is three times as long as the round took, within these bounds. */
+/**
+ * After running the queries that a change affects, the host pauses for three times as long as they
+ * took. These constants are the minimum and maximum of that pause.
+ */
 const REST_MIN_MS = 10
 const REST_MAX_MS = 1_000
 
@@ -30,17 +36,26 @@ interface ShardContext {
   send(request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
-/** The subscribers with the same query, key, arguments and user. */
+/**
+ * A group of subscribers that have the same query, key, arguments and user. They share each run of
+ * the query and its response.
+ */
 interface Shared {
   readonly query: string
   readonly keyHash: number
   readonly share: SubscriptionShare
   readonly subscribers: Set<Subscriber>
-  /** Subscribers without a result. They need a run that starts after they have subscribed. */
+  /**
+   * The subscribers that have not received their first result. That result must come from a run
+   * that started after they subscribed, so that it includes all earlier commands.
+   */
   readonly joining: Set<Subscriber>
   response: string
   isStale: boolean
-  /** The call that has no response yet, and the subscribers that were joining when it began. */
+  /**
+   * The run of the query that has not received a response yet. `joined` lists the subscribers that
+   * were in `joining` when the run began, and so may take its response as their first result.
+   */
   call?: { readonly query: string; readonly joined: readonly Subscriber[] } | undefined
   running: Promise<void> | undefined
 }
@@ -56,7 +71,7 @@ export class ShardSubscriptions {
     this.#context = context
   }
 
-  /** @throws QuorateError `LIMIT_EXCEEDED` */
+  /** @throws QuorateError `LIMIT_EXCEEDED` if the subscription exceeds the memory limits */
   subscribe(query: string, user: string | undefined, subscriber: Subscriber): Unsubscribe {
     const shared = this.#byQuery.get(query) ?? this.#create(query, user)
     const { share, subscribers, joining } = shared
@@ -138,7 +153,10 @@ export class ShardSubscriptions {
     })
   }
 
-  /** Runs a query until it has a response or no subscribers. Never rejects. */
+  /**
+   * Runs a query and publishes its response. It retries after temporary errors for as long as the
+   * query has subscribers. Never rejects.
+   */
   async #run(shared: Shared): Promise<void> {
     const { clock, queue, newCall } = this.#context
     const call = (shared.call ??= { query: newCall(shared.query), joined: [...shared.joining] })
@@ -147,7 +165,9 @@ export class ShardSubscriptions {
       try {
         const response = await queue.run(shared.share.user, call.query)
         if (response !== POSTPONED) return this.#publish(shared, response, call.joined)
-        // End this run and retry in a new one, because the shard's other subscriptions wait for this run to end.
+        // The shard has postponed the query because it is slow. Return instead of retrying in this
+        // loop, because the shard's other subscriptions wait until this method returns. `#refresh`
+        // then starts the retry.
         return await sleep(clock, RETRY_MS, this.#closing.signal)
       } catch (error) {
         if (isPermanent(error)) return this.#fail(shared, error as Error)
@@ -165,7 +185,8 @@ export class ShardSubscriptions {
       const growth = response.length - shared.response.length
       if (!share.add(growth, textBytes(response) - textBytes(shared.response)))
         return this.#fail(shared, memoryError(this.#context.memory))
-      // Copy the response, because a substring would keep its whole page in memory.
+      // Copy the response. It is a substring of the shard's reply to a whole batch of queries, and
+      // would keep all of that reply in memory.
       shared.response = decodeUtf8(encodeUtf8(response))
       for (const subscriber of subscribers)
         if (!joining.has(subscriber)) subscriber.onResponse(shared.response)
@@ -181,7 +202,9 @@ export class ShardSubscriptions {
   }
 
   #remove(shared: Shared): void {
-    // A queued query stays charged until its run ends. Otherwise repeated subscribing and cancelling could fill the queue.
+    // If a run is pending, keep the query's memory charged; `#refresh` releases it when the run
+    // ends. Releasing it here would let a client fill the query queue without limit by subscribing
+    // and cancelling repeatedly.
     if (shared.running === undefined) shared.share.close()
     shared.subscribers.clear()
     shared.joining.clear()

@@ -1,4 +1,5 @@
-// The two limits on subscriptions: a fixed size for each store, and a part of the heap for all stores of a host together.
+// Enforces two memory limits on the subscriptions of a host. Each store has a fixed limit, and all
+// stores together may use only a fraction of the host's heap.
 import { QuorateError, fairPool } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
 import { memoryLimits, spareBytes } from '@quorate/core/internal'
@@ -7,28 +8,33 @@ const STORE_LENGTH_MAX = 67_108_864
 
 const heaps = new WeakMap<object, FairPool>()
 
-/** The pools that the subscriptions to one store are charged to. */
+/** The two memory pools that a store's subscriptions count against. */
 export interface SubscriptionMemory {
-  /** In characters. */
+  /** The store's own pool, measured in characters. */
   readonly store: FairPool
-  /** In bytes. */
+  /** The pool that all stores of the host share, measured in bytes. */
   readonly heap: FairPool
 }
 
-/** Creates the pool of one store, and pairs it with the heap pool that all stores of the host share. */
+/**
+ * Creates the pool of one store, and pairs it with the heap pool that all stores of the host share.
+ */
 export function subscriptionMemory(host: { readonly clock: Clock }): SubscriptionMemory {
   const heap = heaps.get(host) ?? fairPool(Math.floor(spareBytes(memoryLimits()) / 4), host.clock)
   heaps.set(host, heap)
   return { store: fairPool(STORE_LENGTH_MAX, host.clock), heap }
 }
 
-/** The error of a subscription that was refused or evicted. */
+/** Returns the error for a subscription that was refused or evicted because a pool is full. */
 export function memoryError({ store, heap }: SubscriptionMemory): QuorateError {
   const message = `the subscriptions on this host exceed ${store.capacity} bytes for this store, or ${heap.capacity} for all stores: use fewer subscriptions or smaller results`
   return new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** The share of both pools that one distinct query holds. */
+/**
+ * Tracks how much of both pools one subscribed query uses. Identical subscriptions share one
+ * instance.
+ */
 export class SubscriptionShare {
   readonly user: string
   readonly #store: PoolShare
@@ -40,7 +46,10 @@ export class SubscriptionShare {
     this.#heap = heap.open(user, evict)
   }
 
-  /** Adds characters and their bytes, which may be negative. Returns `false` if they do not fit. */
+  /**
+   * Charges `length` characters to the store's pool and `bytes` to the heap pool. Negative amounts
+   * release memory. If either pool is too full, charges nothing and returns `false`.
+   */
   add(length: number, bytes: number = length): boolean {
     if (!addTo(this.#store, length)) return false
     if (addTo(this.#heap, bytes)) return true

@@ -1,41 +1,54 @@
-// Turns subscriptions to one or more shards into an async iterator. It keeps only the latest response of each shard.
+// Turns subscriptions to one or more shards into an async iterator. It keeps only the latest
+// response of each shard.
 import { QuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, ShardId, Unsubscribe } from '@quorate/core'
 import { checkSignal, checkTimeout } from '@quorate/core/internal'
 import { isErrorResponse, parsedValueOf, withEarlyReturn } from '@quorate/runtime/internal'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
-/** Gets the results of a query on one shard. No method may throw. */
+/** Receives the results of a subscribed query on one shard. Its methods must not throw. */
 export interface Subscriber {
-  /** The current response, as JSON. It can equal the previous one. */
+  /** Called with the query's current response, as JSON. It may equal the previous response. */
   onResponse(response: string): void
-  /** The subscription has ended. */
+  /** Called when an error ends the subscription. */
   onError(error: Error): void
-  /** This host has not reached the shard for a while, and keeps trying. */
+  /**
+   * Called when this host has been unable to reach the shard for a while. The host keeps trying.
+   */
   onStall?(): void
 }
 
-/** The subscriptions behind one iterator. */
+/** Describes the shards that one iterator subscribes to, and how it builds its results. */
 export interface Watched<Result> {
   readonly clock: Clock
   readonly replayNotice?: ((shard: ShardId) => string | undefined) | undefined
   readonly shards: readonly ShardId[]
   /** Aborted when the client closes. */
   readonly closed?: AbortSignal
-  /** Called when the reader still uses a response that has been replaced, and so is no longer charged to the subscription. */
+  /**
+   * Called when a response is replaced while the iterator's consumer is still processing it. The
+   * old response stays in memory but no longer counts against the subscription's memory limit, so
+   * this callback lets the caller account for it.
+   */
   readonly onOutdated?: ((response: string) => void) | undefined
-  /** Makes a result of the latest response of each shard. */
+  /** Builds the value that the iterator yields from the latest response of each shard. */
   read(responses: readonly string[]): Result
   subscribe(shard: ShardId, subscriber: Subscriber): Unsubscribe
 }
 
-/** The JSON of a response's value, without a copy; `undefined` if it has no value. Throws its error. */
+/**
+ * Returns the JSON text of the value in a response, without parsing it, or `undefined` if the
+ * response has no value. If the response is an error, throws that error.
+ */
 export function valueJsonOf(response: string): string | undefined {
   if (isErrorResponse(response)) parsedValueOf(response)
   return response.slice('{"value":'.length, -1) || undefined
 }
 
-/** Subscribes at the first `next`. `timeoutMs` limits the wait for the first result. */
+/**
+ * Returns an iterator over the results. It subscribes only when `next` is first called. `timeoutMs`
+ * limits the wait for the first result.
+ */
 export function watchResults<Result>(
   watched: Watched<Result>,
   options: CallOptions,
@@ -50,7 +63,7 @@ class Watch<Result> {
   readonly #watched: Watched<Result>
   readonly #latest = new Map<ShardId, string>()
   readonly #cleanups: Unsubscribe[] = []
-  /** The shards whose latest response the reader is still processing. */
+  /** The shards whose latest response the iterator's consumer is still processing. */
   #inUse = new Set<ShardId>()
   #wake: (() => void) | undefined
   #error: Error | undefined

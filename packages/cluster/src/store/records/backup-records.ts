@@ -1,4 +1,4 @@
-// Reads the records of one store out of a backup, without a cluster.
+// Reads the records of one store directly from a backup. No running cluster is needed.
 import { QuorateError } from '@quorate/core'
 import { SnapshotRecords } from '@quorate/runtime/internal'
 import type { RecordDocument } from '@quorate/runtime/internal'
@@ -10,8 +10,8 @@ import type { BackupContents } from '../../backup/verify.ts'
 import { RECORDS } from '../section-import.ts'
 
 /**
- * The manifest version of a store with `perKey`. It identifies such a store in a backup of release 0.4.0, which has no record
- * count.
+ * The manifest `version` of a store with `perKey`. Such a store is normally recognized by its
+ * record count, but backups of release 0.4.0 have no count, so this version is checked too.
  */
 const UNCOUNTED_FORMAT = 3
 
@@ -22,7 +22,8 @@ interface VerifiedBackup {
 }
 
 /**
- * Resolves with a function that reads the records with a prefix, each time it is called.
+ * Resolves with a function that iterates over the store's records whose keys begin with `prefix`.
+ * Each call of that function reads the backup again from the start.
  *
  * @throws QuorateError `INVALID_ARGUMENT` unless the backup has records of the store
  */
@@ -37,7 +38,8 @@ export async function recordsOfBackup(
     const message = `the backup has no records of store ${JSON.stringify(store)}; its stores with perKey are: ${stores.join(', ') || 'none'}`
     throw new QuorateError('INVALID_ARGUMENT', message)
   }
-  // A snapshot whose host failed during the backup has no end, and is followed by a newer snapshot of its shard.
+  // First find out which snapshots are complete. If a host failed during the backup, its snapshot
+  // has no `end` marker and must be skipped. A newer snapshot of the same shard follows it.
   const hasEnded: boolean[] = []
   for await (const [type] of partsOf(backup, section)) {
     if (type === RECORDS.begin) hasEnded.push(false)
@@ -64,7 +66,10 @@ function storesWithRecords({ sections }: BackupContents): readonly string[] {
   })
 }
 
-/** The contents of a section, without its interrupted attempts. */
+/**
+ * Yields the entries of the named section. A backup can also contain interrupted attempts at
+ * writing the section, which are skipped.
+ */
 async function* partsOf(
   { source, contents, job }: VerifiedBackup,
   section: string,

@@ -1,5 +1,7 @@
-// Reads a page of an export from the shards that have replaced one of its shards. An export keeps addressing the shards that
-// served when it began. The assignment of keys to those shards never changes, so its cursor survives any number of reshards.
+// Lets an export of records continue after a reshard. An export always asks for the shards that
+// were serving when it began. If such a shard has been replaced, this file builds the shard's page
+// from the shards that have taken over its keys. The set of keys that belongs to a shard never
+// changes, so the export's cursor stays valid through any number of reshards.
 import type { ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
 import { servingShards, shardsIn } from '../../protocol/reshard.ts'
@@ -9,12 +11,19 @@ import type { Layouts } from '../../routing/layouts.ts'
 import { RECORD_BYTES_MAX } from './protocol.ts'
 import type { RecordPage } from './protocol.ts'
 
-/** The size limit of a page, in characters of up to 3 bytes each. Only a page with a single record may be longer. */
+/**
+ * The size limit of a page, in characters. It is a third of the byte limit, because a character
+ * takes up to 3 bytes in UTF-8. Only a page with a single record may be longer.
+ */
 const PAGE_LENGTH_MAX = RECORD_BYTES_MAX / 3
 
 /**
- * @param routing - the version of the routes that `position` refers to
- * @param read - reads the page of the shard at a current position
+ * Returns a page of the records that belonged to the shard at `position`. A position is an index
+ * into the list of serving shards, and that list changes with each step of a reshard.
+ *
+ * @param routing - the routing version at which the export began; `position` refers to the shards
+ *   that were serving at that version
+ * @param read - reads a page from the shard that currently has the given position
  */
 export async function movedPage(
   layouts: Layouts,
@@ -44,7 +53,11 @@ function servingAt(reshards: readonly Reshard[], routing: number): ShardId[] {
   return servingShards({ ...reshard, floors: reshard.floors.slice(0, steps) })
 }
 
-/** A page with `next` says nothing about later keys, so the merged page must not go beyond it. */
+/**
+ * Merges two pages, keeping only the keys that `isOwn` accepts. If a page has `next`, its shard has
+ * further records that were not read. To avoid skipping those records, the merged page does not go
+ * beyond the lower `next` of the two pages.
+ */
 function merged(one: RecordPage, other: RecordPage, isOwn: (key: string) => boolean): RecordPage {
   let [next] = [one.next, other.next].filter((key) => key !== undefined).sort()
   const isWanted = (key: string): boolean => (next === undefined || key <= next) && isOwn(key)

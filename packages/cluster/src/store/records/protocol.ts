@@ -1,50 +1,63 @@
-// The operator's requests about the stored records of a store with `perKey`, and their responses (ADR 107). They pass from a
-// client to any host, and from there to the leaders of the shards.
+// The admin requests that read and write the records of a store with `perKey` directly, and their
+// responses. A client sends a request to any host, which passes it on to the leaders of the shards.
+// ADR 107 explains the design.
 import { QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { RecordDocument, WriteOutcome } from '@quorate/runtime/internal'
 
-/** The maximum size of one record's JSON. Such a record still fits a frame when it follows a full page. */
+/**
+ * The maximum size of one record as JSON, in bytes. It is chosen so that a full page followed by a
+ * record of this size still fits in one network frame.
+ */
 export const RECORD_BYTES_MAX = 8_000_000
-/** A page or a write ends with the record that exceeds this size. */
+/**
+ * The target size of a page of records or a batch of writes. The record that takes the total beyond
+ * this size is the last one included.
+ */
 export const RECORD_PAGE_BYTES = 262_144
 export const RECORD_REQUEST_BYTES_MAX = 8_388_608
 export const RECORD_WRITES_MAX = 2_000
 
 export type RecordRequest =
   | { readonly op: 'get'; readonly key: string }
-  /** Reads a page of one shard, in the order of the keys. */
+  /** Reads one page of a shard's records, in key order. Exports use this request. */
   | {
       readonly op: 'scan'
       readonly shard: ShardId
       readonly prefix: string
       readonly after?: string | undefined
       readonly forEdit: boolean
-      /** The version of the routes when the export began. Absent while the store has never been resharded. */
+      /**
+       * The routing version at which the export began, which determines the shard that `shard`
+       * refers to. It is absent if the store had never been resharded.
+       */
       readonly routing?: number | undefined
     }
-  /** `plan` is the dry run of `write`. */
+  /** `write` stores the documents. `plan` is a dry run that only reports what `write` would do. */
   | {
       readonly op: 'plan' | 'write'
       readonly documents: readonly RecordDocument[]
       readonly overwrite: boolean
     }
-  /** Fails with `NO_SPACE` unless the quota allows each shard to grow by its number of bytes. */
+  /** Fails with `NO_SPACE` unless the quota allows each shard `n` to grow by `growths[n]` bytes. */
   | { readonly op: 'fit'; readonly growths: readonly number[] }
 
 export interface RecordPage {
   readonly documents: readonly RecordDocument[]
   /** The keys whose records exceed {@link RECORD_BYTES_MAX}, and are left out. */
   readonly oversized: readonly string[]
-  /** The `after` of the next page. */
+  /** The value to pass as `after` to get the next page. It is absent on the last page. */
   readonly next?: string | undefined
 }
 
 interface RecordWrites {
-  /** In the order of the documents. */
+  /** The outcome of each write, in the order of the request's `documents`. */
   readonly outcomes: readonly WriteOutcome[]
   readonly growths: readonly (readonly [ShardId, bytes: number])[]
-  /** How many states have fields, but none of `perKey`, as in an export of another store. Absent in release 0.5.0. */
+  /**
+   * The number of documents whose state has fields, but none of the fields of `perKey`. Such
+   * documents were probably exported from another store. Release 0.5.0 does not send this count.
+   */
   readonly unrelated?: number
 }
 
@@ -56,7 +69,10 @@ export interface RecordResponses {
   readonly fit: object
 }
 
-/** Runs a request on one store. A write that may have run is not sent again, and fails with `OUTCOME_UNKNOWN`. */
+/**
+ * Runs a record request on one store. If it is unknown whether a write has taken effect, the write
+ * is not retried, and fails with `OUTCOME_UNKNOWN`.
+ */
 export type RecordAdmin = <Request extends RecordRequest>(
   request: Request,
   timeoutMs: number,

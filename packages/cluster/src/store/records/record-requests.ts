@@ -1,4 +1,5 @@
-// Validates a remote operator's request about records, and describes it for the permission check and the audit log.
+// Validates a remote client's admin request to read or write records, and describes the request for
+// the permission check and the audit log.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import { isInteger } from '@quorate/core/internal'
 import { KEY_BYTES_MAX, checkedDocument, isCallKey } from '@quorate/runtime/internal'
@@ -8,17 +9,26 @@ import type { RecordRequest } from './protocol.ts'
 
 /** An operator's direct access to the records of a custom store, as passed to `allowRecords`. */
 export interface StoreRecordAction {
-  /** Writing includes deleting. The dry run of an import is a read. */
+  /**
+   * The kind of access. Deleting a record counts as a write, and the dry run of an import as a
+   * read.
+   */
   readonly operation: 'read-records' | 'write-records'
   /** The name of the store. */
   readonly store: string
-  /** The keys that the request names. An export names none. */
+  /**
+   * The keys that the request reads or writes. The list is empty for an export, which has a
+   * `prefix`.
+   */
   readonly keys: readonly string[]
   /** The key prefix of an export; empty if it reads the whole store. */
   readonly prefix?: string | undefined
 }
 
-/** @throws QuorateError `INVALID_ARGUMENT` or `LIMIT_EXCEEDED` */
+/**
+ * @throws QuorateError `INVALID_ARGUMENT` if the request is invalid, or `LIMIT_EXCEEDED` if it is
+ *   too large
+ */
 export function parseRecordRequest(bytes: Uint8Array): RecordRequest {
   checkSize(bytes.length, RECORD_REQUEST_BYTES_MAX)
   const { op, key, shard, prefix, after, forEdit, documents, overwrite, growths, routing } =

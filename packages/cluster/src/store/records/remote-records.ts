@@ -1,4 +1,4 @@
-// The records of a store for a process that is not one of its hosts, such as the CLI.
+// Sends admin requests about a store's records from a remote client, such as the CLI, to a host.
 import { isQuorateError } from '@quorate/core'
 import type { RemoteHosts } from '../remote/remote-hosts.ts'
 import { recordsNotSupported } from './protocol.ts'

@@ -1,5 +1,5 @@
-// Reads and writes the stored records of one shard for an operator. Reads run no function of the store, so they work with any
-// version of the state.
+// Handles admin requests that read and write the records of one shard. Reads do not run any of the
+// store's functions, so they work whichever store version a record has.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { EXPIRED, documentForCopy, documentForEdit, planWrites } from '@quorate/runtime/internal'
@@ -20,7 +20,10 @@ interface Shard {
   readonly whileServing: WhileServing
 }
 
-/** Responds to `get` and `scan` with a page, to `plan` and `write` with a `WriteResult`, and to `fit` with the shard's size. */
+/**
+ * Handles a record request. The response is a `RecordPage` for `get` and `scan`, a `WriteResult`
+ * for `plan` and `write`, and the shard's size in bytes for `fit`.
+ */
 export async function answerRecords(
   shard: Shard,
   body: Uint8Array,
@@ -50,7 +53,7 @@ async function read(
   return toJson(planWrites(machine, { ...request, type: 'write' }))
 }
 
-/** The JSON of a `RecordPage` with as many of the listed keys as fit. */
+/** Returns the JSON of a `RecordPage` with the records of as many listed keys as fit in a page. */
 function pageOf({ records }: ProgramMachine, listed: StoreKeysPage, forEdit: boolean): Uint8Array {
   const texts: string[] = []
   const oversized: string[] = []

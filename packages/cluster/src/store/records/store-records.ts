@@ -1,4 +1,5 @@
-// Passes an operator's checked request about records from any host to the shards. It leaves permissions to its callers.
+// Forwards an admin request about records from any host to the store's shards. The caller must
+// already have validated the request and checked its permissions.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
@@ -21,7 +22,7 @@ export function storeRecords(store: AdminAccess): RecordAdmin {
   return (request, timeoutMs) => new RecordCall(store, timeoutMs).run(request) as Promise<never>
 }
 
-/** One request, whose steps share a deadline. */
+/** Runs one record request. All the shard requests that it needs share one deadline. */
 class RecordCall {
   readonly #store: AdminAccess
   readonly #untilMs: number
@@ -53,7 +54,11 @@ class RecordCall {
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
 
-  /** The positions of shards change with each step of a reshard, so a request names the routes that it refers to. */
+  /**
+   * Reads one page of an export. `request.shard` is a position in the list of serving shards, and
+   * that list changes with each step of a reshard. `request.routing` therefore says which version
+   * of the list the position refers to.
+   */
   async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<RecordPage> {
     const { routes } = this.#store
     const isBehind = (): boolean => (request.routing ?? 0) > (routes.layouts()?.version ?? 0)
@@ -87,8 +92,9 @@ class RecordCall {
 
   async #write(request: Writes): Promise<RecordResponses['write']> {
     const { spec, cluster, exists } = this.#store
-    // A dry run must not create the store. That would fix its number of shards, even if the imported file turns out to be
-    // invalid.
+    // If the store's shards do not exist yet, plan a dry run against an empty local state. Sending
+    // the request would create the shards and fix their number, even if the imported file then
+    // turns out to be invalid.
     const isUnused = request.op === 'plan' && !(await exists(this.#left()))
     const empty = isUnused ? new ProgramMachine(spec.program, cluster.host.clock) : undefined
     const outcomes: WriteOutcome[] = []
@@ -131,7 +137,8 @@ class RecordCall {
     shard: ShardId,
     request: RecordRequest,
   ): Promise<Response> {
-    // Send a write only once, because a retry could overwrite what a command has written in the meantime.
+    // Send a write only once, because a retry could overwrite what a command has written in the
+    // meantime.
     const options = { ...this.#left(), once: request.op === 'write' }
     const message = tagged(TAGS.recordAdmin, toJson(request))
     return fromJson(await send(shard, message, options)) as Response
@@ -144,7 +151,7 @@ class RecordCall {
   }
 }
 
-/** Whether a state and `perKey` both have fields, but none in common. */
+/** Whether `state` and the `perKey` defaults each have fields, but have no field in common. */
 function isUnrelated(state: object | null, perKey: object): boolean {
   const fields = Object.keys(perKey)
   if (state === null || Array.isArray(perKey) || fields.length === 0) return false
