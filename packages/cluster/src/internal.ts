@@ -113,7 +113,10 @@ export type { ReconcilerTools } from './reconcile/reconciler.ts'
 // Administration: the requests of operators, which a store extends with its own.
 export { AdminSender, PlacementAdmin, checkChanged, operationNames } from './compose/admin.ts'
 export type { PlacementAdminContext } from './compose/admin.ts'
-export { decodeRequest, encodeAnswerJson, encodeRequest } from './protocol/admin.ts'
+export { encodeAnswerJson, encodeRequest } from './protocol/admin.ts'
+export { field, passesChecks } from './protocol/field-checks.ts'
+export type { RequestChecks } from './protocol/field-checks.ts'
+export { SECTION_CHECKS, decodeRequest } from './protocol/request-checks.ts'
 export type { GroupView, PlacementRequest } from './protocol/admin.ts'
 
 // Hosts: their features, health, clocks and memory limits.
@@ -153,7 +156,7 @@ export {
 } from './backup/omitted-groups.ts'
 export { remoteSection } from './backup/remote-section.ts'
 export { restoreBackup, selectSections } from './backup/restore.ts'
-export { fromJson, isSectionRequest, toJson } from './backup/section-protocol.ts'
+export { fromJson, toJson } from './backup/section-protocol.ts'
 export type { SectionRequest } from './backup/section-protocol.ts'
 export { SectionServer } from './backup/section-server.ts'
 export { verifyBackup } from './backup/verify.ts'

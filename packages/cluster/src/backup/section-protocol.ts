@@ -27,25 +27,6 @@ export type SectionRequest =
 /** The first byte of a response. A section's error travels as `failed`, because routers would retry an error reply. */
 export const STATUS = { pending: 0, more: 1, done: 2, failed: 3 } as const
 
-/** Whether a decoded value is a valid request. */
-export function isSectionRequest(value: object): value is SectionRequest {
-  const { op, section, mode, overwrite, pageBytes, timeoutMs, stream, step, data } =
-    value as Record<string, unknown>
-  if (op === 'section-open') {
-    return (
-      typeof section === 'string' &&
-      (mode === 'export' || mode === 'preview' || mode === 'check' || mode === 'import') &&
-      typeof overwrite === 'boolean' &&
-      [pageBytes, timeoutMs].every((number) => Number.isSafeInteger(number) && Number(number) > 0)
-    )
-  }
-  const isStep =
-    op === 'section-step' &&
-    Number.isSafeInteger(step) &&
-    (data === undefined || data instanceof Uint8Array)
-  return typeof stream === 'string' && (isStep || op === 'section-close')
-}
-
 /** Encodes a response. */
 export function response(status: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {
   const writer = new ByteWriter(body.length + 1)

@@ -1,10 +1,8 @@
 // The wire format of requests about placement. They are rare and should be readable, so they are JSON.
-import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
+import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { LogIndex, Membership, NodeId, ShardId } from '@quorate/core'
 import type { PlacementChange, SetChange } from './map-changes.ts'
-import { isShardCount } from './reshard.ts'
 import type { Reshard } from './reshard.ts'
-import { isAlgorithmName, isZone } from './shard-map.ts'
 
 /** A request about placement, for the host that can carry it out. */
 export type PlacementRequest<Change = PlacementChange> =
@@ -109,18 +107,6 @@ export type KindRequest =
   | { readonly op: 'kind-status'; readonly name: string }
   | { readonly op: 'kind-objections'; readonly name: string; readonly host: NodeId }
 
-/** Whether this is a well-formed request about sets and services. */
-export function isSetRequest(value: object): value is SetRequest {
-  const { op, name, restore, host, command } = value as Partial<Record<string, unknown>>
-  return (
-    op === 'set-report' ||
-    (op === 'set-change' && typeof command === 'object' && command !== null) ||
-    ((op === 'forget' || op === 'kind-status') && isId(name)) ||
-    ((op === 'verify' || op === 'kind-verify') && isId(name) && typeof restore === 'boolean') ||
-    (op === 'kind-objections' && isId(name) && isId(host))
-  )
-}
-
 /** The state of a shard's group, from its leader. */
 export interface GroupView {
   readonly leader: NodeId
@@ -204,67 +190,9 @@ export function encodeRequest(request: AnyRequest): Uint8Array {
   return encodeUtf8(JSON.stringify({ ...rest, isLearner: mayVoteNext }))
 }
 
-/**
- * Reads a request. Those that `isStoreRequest` accepts pass unchanged, for the store to answer.
- *
- * @throws QuorateError `MALFORMED`
- */
-export function decodeRequest(
-  bytes: Uint8Array,
-  isStoreRequest?: (value: object) => boolean,
-): PlacementRequest {
-  let value: Partial<Record<string, unknown>>
-  try {
-    value = decodeWithData(bytes) as typeof value
-  } catch (cause) {
-    throw malformed(cause)
-  }
-  if (typeof value !== 'object' || value === null) throw malformed()
-  const { op, shard, voters, learners, version, to, command, operation } = value
-  const whole = (number: unknown): boolean => Number.isSafeInteger(number) && Number(number) >= 0
-  const ids = (list: unknown): boolean => Array.isArray(list) && list.every(isId)
-  const fits =
-    op === 'placement' ||
-    op === 'where' ||
-    op === 'weights' ||
-    op === 'prepare-map' ||
-    op === 'store-map' ||
-    op === 'features' ||
-    op === 'failed' ||
-    (op === 'change' &&
-      typeof command === 'object' &&
-      command !== null &&
-      (operation === undefined || isId(operation))) ||
-    (op === 'set-replicas' && whole(value['replicas']) && isId(operation)) ||
-    (op === 'set-consensus' && isAlgorithmName(value['algorithm']) && isId(operation)) ||
-    (op === 'consensus-check' && isAlgorithmName(value['algorithm'])) ||
-    (op === 'reshard' &&
-      isId(value['store'] ?? op) &&
-      isShardCount(value['shards']) &&
-      isId(operation)) ||
-    (op === 'reshard-check' && isId(value['store'] ?? op)) ||
-    (op === 'set-zone' && isId(value['host']) && isZone(value['zone'])) ||
-    (op === 'set-address' && isId(value['host']) && typeof (value['address'] ?? '') === 'string') ||
-    (op === 'leave-objections' && isId(value['host'])) ||
-    (op === 'outcome' && isId(operation)) ||
-    ((op === 'group' || op === 'prepare') && whole(shard)) ||
-    (op === 'membership' && whole(shard) && ids(voters) && ids(learners) && whole(version)) ||
-    (op === 'progress' && (shard === THE_MAP || whole(shard)) && whole(value['appliedIndex'])) ||
-    (op === 'transfer' && whole(shard) && isId(to)) ||
-    isSetRequest(value) ||
-    isStoreRequest?.(value) === true
-  if (!fits) throw malformed()
-  const request = op === 'prepare' ? { op, shard, mayVoteNext: value['isLearner'] } : value
-  return request as unknown as PlacementRequest
-}
-
 /** Any answer as JSON. */
 export function encodeAnswerJson(value: unknown): Uint8Array {
   return encodeUtf8(JSON.stringify(value ?? null))
-}
-
-function malformed(cause?: unknown): QuorateError {
-  return new QuorateError('MALFORMED', 'a malformed placement request', { cause })
 }
 
 /** Encodes a request as JSON. Its `data` follows after a zero byte, which JSON never contains. */

@@ -9,15 +9,10 @@ import { isReshardChange } from '../map/reshard-changes.ts'
 import { isSetChange } from '../map/set-changes.ts'
 import { allShards, isSetShard, shardName } from '../map/shards.ts'
 import type { NumberedShard } from '../map/shards.ts'
-import {
-  THE_MAP,
-  decodeRequest,
-  encodeAnswerJson,
-  encodeRequest,
-  isSetRequest,
-} from '../protocol/admin.ts'
+import { THE_MAP, encodeAnswerJson, encodeRequest } from '../protocol/admin.ts'
 import type { FailedReplicas, PlacementRequest } from '../protocol/admin.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
+import { decodeRequest, isSetRequest } from '../protocol/request-checks.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { checkJoiningHost, consensusObjection, proposeConsensus } from './consensus-requests.ts'

@@ -1,39 +1,49 @@
-// The backup requests to one replica of a custom store: it streams its snapshot, and proposes the steps of a restore.
+// Handles backup and restore requests on one replica of a custom store. For a backup, the replica
+// streams its snapshot. A restore consists of steps that upload the backup page by page and then
+// switch to it. The replica proposes each step as a log entry.
 import { QuorateError } from '@quorate/core'
 import type { NodeId, Replica } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { inTurns } from '@quorate/runtime/internal'
 import type { ProgramReplica } from '@quorate/runtime/internal'
 import { PAGE_BYTES } from '../backup/records.ts'
-import { isSectionRequest, toJson } from '../backup/section-protocol.ts'
+import { toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
+import { isSectionRequest } from '../protocol/request-checks.ts'
 import type { SectionRequest } from '../backup/section-protocol.ts'
 import { SectionServer } from '../backup/section-server.ts'
 import type { WhileServing } from './reshard/shard-handover.ts'
 import { sliced } from './restorable-machine.ts'
 import type { RestorableMachine, RestoreStep } from './restorable-machine.ts'
 
-/** A request with the backup tag. */
+/** The body of a request that has the tag `TAGS.backup`. */
 export type ShardBackupRequest = SectionRequest | RestoreStep | { readonly op: 'describe' }
 
-/** The response to `describe`, from a replica that has applied all acknowledged commands. */
+/**
+ * The response to a `describe` request. The description includes the effects of all commands that
+ * have been acknowledged.
+ */
 export interface ShardDescription {
   readonly host: NodeId
   readonly hasData: boolean
-  /** The bytes that count against the quota. */
+  /** The size of the shard's state as the quota counts it, in bytes. */
   readonly bytes?: number | undefined
-  /** The version of the state, if its snapshot has format 2. */
+  /**
+   * The store version that the state belongs to. It is absent if the shard still writes snapshots
+   * of format 1, which record no version.
+   */
   readonly version?: number | undefined
-  /** Whether the snapshot has the caller tables: idempotency keys and per-user byte counts. */
+  /** Whether the state includes the tables of idempotency keys and per-user byte counts. */
   readonly hasCallers?: boolean | undefined
-  /** Whether all hosts read snapshots of format 2. */
+  /** Whether all hosts can read snapshots of format 2, which requires release 0.3.0 or later. */
   readonly readsFormat2?: boolean | undefined
 }
 
 /**
- * Answers the backup requests of one replica.
+ * Creates the handler for the backup and restore requests of one replica.
  *
- * @param checkCopy - throws unless the replicas on disk have room for a state of this size beside their current one
+ * @param checkCopy - rejects if a replica that keeps its records on disk lacks the disk space to
+ *   store a restored state of the given size beside its current state
  */
 export function shardBackup(
   host: Host,
@@ -50,7 +60,8 @@ export function shardBackup(
   const server = new SectionServer(host, (name) => ({
     name,
     async *export(options) {
-      // The replica may have restarted since `describe`.
+      // Catch up with the leader. A backup begins with a `describe` request, which also catches up,
+      // but the replica may have restarted since that request.
       await replica.readBarrier('quorum', options)
       while (program.machine.applying !== undefined) await program.machine.applying
       const records = program.machine.records.size
@@ -70,7 +81,8 @@ export function shardBackup(
     if (isSectionRequest(request)) return server.answer(request)
     if (request.op === 'describe') return whileServing(describe(timeoutMs))
     if (request.op === 'stage') stagedBytes = (request.page === 0 ? 0 : stagedBytes) + tagged.length
-    // Check the disk space before proposing. A committed entry cannot be refused, and a full disk would stop its replicas.
+    // Check the disk space before proposing the step. Once the entry is committed, the replicas
+    // must apply it, and a replica whose disk fills up would stop.
     if (request.op === 'commit') await checkCopy(stagedBytes)
     return replica.propose(tagged, { timeoutMs })
   }

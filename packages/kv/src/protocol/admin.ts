@@ -2,20 +2,19 @@
 import { decodeRequest, encodeRequest } from '@quorate/cluster/internal'
 import type { PlacementRequest } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
-import { isUserRequest } from '../users/requests.ts'
 import type { UserRequest } from '../users/requests.ts'
-import { isBackupRequest } from './backup.ts'
 import type { BackupRequest, FenceRequest } from './backup.ts'
-import { isCaptureRequest } from './capture.ts'
 import type { CaptureRequest } from './capture.ts'
-import { isComparing } from './compare.ts'
 import type { CompareRequest, DigestRequest } from './compare.ts'
 import type { ShardMapChange } from './map-changes.ts'
-import { isFeedRequest } from './range-feed.ts'
 import type { FeedRequest } from './range-feed.ts'
+import { isStoreRequest } from './request-checks.ts'
 
 /** An administrative request, for the host that can carry it out. */
-export type AdminRequest =
+export type AdminRequest = PlacementRequest<ShardMapChange> | StoreRequest
+
+/** A request that the store adds to those of the cluster. */
+export type StoreRequest =
   | BackupRequest
   | FenceRequest
   | CaptureRequest
@@ -23,7 +22,6 @@ export type AdminRequest =
   | DigestRequest
   | FeedRequest
   | UserRequest
-  | PlacementRequest<ShardMapChange>
   /** To a shard's leader. */
   | { readonly op: 'asked'; readonly shard: ShardId }
   | { readonly op: 'fence'; readonly shard: ShardId; readonly epoch: number }
@@ -50,21 +48,4 @@ export function withUser(bytes: Uint8Array, user: string | undefined): Uint8Arra
   return request.op === 'capture' || request.op === 'section-open'
     ? encodeAdmin({ ...request, user })
     : bytes
-}
-
-/** Whether this is one of the requests that the store adds to those of the cluster. */
-export function isStoreRequest(value: object): boolean {
-  const { op, shard, epoch, above } = value as Partial<Record<string, unknown>>
-  const whole = (number: unknown): boolean => Number.isSafeInteger(number) && Number(number) >= 0
-  return (
-    (op === 'asked' && whole(shard)) ||
-    (op === 'fence' && whole(shard) && whole(epoch)) ||
-    (op === 'end-sessions' && whole(shard)) ||
-    ((op === 'raise-revision' || op === 'raise-revision-once') && whole(shard) && whole(above)) ||
-    isBackupRequest(value) ||
-    isCaptureRequest(value) ||
-    isComparing(value) ||
-    isFeedRequest(value) ||
-    isUserRequest(value)
-  )
 }

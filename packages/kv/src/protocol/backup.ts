@@ -1,6 +1,5 @@
 // The requests of backup and restore that concern the whole cluster rather than the keys of one shard.
 import type { BackupSection } from '@quorate/cluster'
-import { isSectionRequest } from '@quorate/cluster/internal'
 import type { SectionRequest } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, ShardId } from '@quorate/core'
 import type { RangeJson } from '../machine/key-range.ts'
@@ -50,14 +49,4 @@ export interface Inventory {
   readonly unreachable: readonly NodeId[]
   /** The first groups that applications run outside any store. Absent from `host-inventory` and in release 0.2.0. */
   readonly omittedGroups?: readonly GroupId[] | undefined
-}
-
-/** Whether a decoded value is a {@link BackupRequest}. */
-export function isBackupRequest(value: { readonly op?: unknown }): value is BackupRequest {
-  const { op } = value
-  if (op === 'restore-check') return 'data' in value && value.data instanceof Uint8Array
-  if (op === 'backup-end') return true
-  return (
-    op === 'inventory' || op === 'host-inventory' || op === 'restore-end' || isSectionRequest(value)
-  )
 }

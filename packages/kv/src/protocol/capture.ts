@@ -1,5 +1,4 @@
 // The requests with which a backup captures the state of a shard and reads it.
-import { isRangeJson } from '@quorate/cluster/internal'
 import type { RangeJson } from '../machine/key-range.ts'
 
 /** The longest time for which backups hold a write at its leader. */
@@ -48,24 +47,4 @@ export interface HeldState {
   readonly steps?: number | undefined
   /** No key was written or has expired after this revision; absent from hosts that do not pause writes. */
   readonly changed?: number | undefined
-}
-
-/** Whether this is a request about a held state. */
-export function isCaptureRequest(value: object): value is CaptureRequest {
-  const {
-    op,
-    shard,
-    capture,
-    range,
-    start = '',
-    cut = 0,
-    pauseMs = 0,
-    expiredBy = 0,
-  } = value as Partial<Record<string, unknown>>
-  if (!Number.isSafeInteger(shard) || Number(shard) < 0) return false
-  if (!Number.isSafeInteger(pauseMs) || !Number.isSafeInteger(expiredBy)) return false
-  return (
-    (op === 'capture' && isRangeJson({ start }) && Number.isSafeInteger(cut)) ||
-    (op === 'captured' && Number.isSafeInteger(capture) && isRangeJson(range))
-  )
 }

@@ -60,17 +60,3 @@ export interface ShardComparison {
   /** The result for each replica, sorted by host. */
   readonly replicas: readonly ComparedReplica[]
 }
-
-const whole = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0
-
-/** Whether this is a request of a comparison. */
-export function isComparing(value: object): value is DigestRequest | CompareRequest {
-  const { op, shard, revision, restore } = value as Partial<Record<string, unknown>>
-  if (!whole(shard)) return false
-  return (
-    op === 'mark' ||
-    op === 'refill' ||
-    (op === 'digest' && whole(revision)) ||
-    (op === 'compare' && typeof restore === 'boolean')
-  )
-}

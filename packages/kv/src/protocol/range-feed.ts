@@ -1,5 +1,4 @@
 // The request by which a split or merge gets the keys that have changed while it copies a range, and its response.
-import { isRangeJson } from '@quorate/cluster/internal'
 import { ByteReader, ByteWriter } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { RangeJson } from '../machine/key-range.ts'
@@ -23,17 +22,6 @@ export interface FeedPage {
   readonly position: string
   readonly entries: readonly SentEntry[]
   readonly more: boolean
-}
-
-export function isFeedRequest(value: object): boolean {
-  const { op, shard, range, unread = range, after = '' } = value as Partial<Record<string, unknown>>
-  return (
-    op === 'range-feed' &&
-    Number.isSafeInteger(shard) &&
-    isRangeJson(range) &&
-    isRangeJson(unread) &&
-    typeof after === 'string'
-  )
 }
 
 export function encodeFeedPage({ position, entries, more }: FeedPage): Uint8Array {

@@ -1,10 +1,8 @@
 // The requests between hosts and from admins by which users are kept: the administration of a store passes them
 // on, and hosts of early 0.0.0 builds refuse them.
-import { isId } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { overlappingGrants } from './rights.ts'
 import type { KvGrant } from './rights.ts'
-import { isNamedUser, isUserChange } from './users.ts'
 import type { KvToken, KvUserChange, NamedUser, UserRecord } from './users.ts'
 
 /** A request about users. */
@@ -101,35 +99,4 @@ export function remainingAccess(
 export interface UsersRestored extends UserChangeResult {
   /** The version of the users that the request has written. */
   readonly version: number
-}
-
-/** Whether this is a request about users. */
-export function isUserRequest(value: object): value is UserRequest {
-  const { op, change, operation, version, after, shard, session, user, users, overwrite } =
-    value as Readonly<Record<string, unknown>>
-  const whole = (number: unknown): boolean => Number.isSafeInteger(number) && Number(number) >= 0
-  switch (op) {
-    case 'user-restore':
-      return (
-        Array.isArray(users) &&
-        users.length > 0 &&
-        users.every(isNamedUser) &&
-        typeof overwrite === 'boolean'
-      )
-    case 'user-export':
-    case 'user-list':
-    case 'user-records':
-    case 'session-owners':
-      return true
-    case 'user-change':
-      return isUserChange(change) && isId(operation)
-    case 'users-seen':
-      return whole(version) && whole(after ?? 0)
-    case 'session-opened':
-      return whole(shard) && whole(session) && typeof user === 'string'
-    case 'session-owner':
-      return whole(shard) && whole(session)
-    default:
-      return false
-  }
 }

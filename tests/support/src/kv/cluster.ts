@@ -29,7 +29,7 @@ import { memoryNetwork } from '../../../../packages/transport-memory/src/index.t
 import type { MemoryNetwork } from '../../../../packages/transport-memory/src/index.ts'
 import { connect, createKv, serveKv } from '../../../../packages/kv/src/index.ts'
 import type { HostedKv, KvClient, KvOptions, KvServer } from '../../../../packages/kv/src/index.ts'
-import { isUserRequest } from '../../../../packages/kv/src/users/requests.ts'
+import { isUserRequest } from '../../../../packages/kv/src/protocol/request-checks.ts'
 import { decodeAdmin } from '../../../../packages/kv/src/protocol/admin.ts'
 import type { AdminRequest } from '../../../../packages/kv/src/protocol/admin.ts'
 import {
