@@ -177,8 +177,8 @@ function becomeLeader(r: RaftState): void {
  * 2. this replica has voted for this candidate in that term, or has neither voted nor seen a leader;
  * 3. the candidate's log is up to date ({@link acceptsLog}).
  *
- * A replica that has lost its state (`amnesiac`, never in plain Raft) cannot check rules 2 and 3,
- * and grants nothing.
+ * A replica that has lost its state (`hasLostState`, never in plain Raft) cannot check rules 2
+ * and 3, and grants nothing.
  */
 export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
   const { candidate } = m
@@ -201,10 +201,10 @@ export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
   // Rule 2. A pre-vote asks about a term that this replica may not have entered, or voted in.
   const free = r.vote === candidate || (r.vote === undefined && r.leader === undefined)
   const may = m.pre ? m.term > r.term || (m.term === r.term && free) : m.term === r.term && free
-  if (may && !r.amnesiac && acceptsLog(r, m)) {
+  if (may && !r.hasLostState && acceptsLog(r, m)) {
     grantVote(r, from, m)
   } else {
-    if (may && r.amnesiac) reportStateLoss(r, m) // Lost state: not in plain Raft.
+    if (may && r.hasLostState) reportStateLoss(r, m) // Lost state: not in plain Raft.
     rejectVote(r, from, m)
   }
 }

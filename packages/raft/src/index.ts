@@ -27,7 +27,7 @@
 // `@quorate/core/internal`. You need not open either: at each call, a comment names the extension
 // and says what plain Raft does there. "Not in plain Raft" means that you can skip the statement
 // or block. The fields of extensions come last in state/state.ts and state/progress.ts; read a flag
-// such as `amnesiac` or `hibernating` as false.
+// such as `hasLostState` or `hibernating` as false.
 //
 // `@quorate/core/algorithm` has the log, the outbox and other parts that Paxos uses too.
 //

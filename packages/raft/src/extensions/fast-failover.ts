@@ -27,7 +27,7 @@ import { leaderPriority } from './priority.ts'
 
 /** Handles the driver's report that a peer is gone. */
 export function handlePeerGone(r: RaftState, peer: NodeId): void {
-  if (r.role !== 'follower' || peer !== r.leader || !r.isVoter || r.amnesiac) return
+  if (r.role !== 'follower' || peer !== r.leader || !r.isVoter || r.hasLostState) return
   // A restarted replica may have confirmed a newer round than those that it has seen since.
   if (r.now < r.noVotesUntil || !noteLeaderGone(r, r.term)) return
   report(r, GONE_STAMP)

@@ -87,7 +87,7 @@ export function seekLeader(r: RaftState): void {
 /** Forgets the hosts recorded by {@link seekLeaderAt} once this replica's state is complete. */
 export function stopSeekingIfRepaired(r: RaftState): void {
   // A message from the leader is not enough, because it may predate the hibernation.
-  if (r.contacts.length > 0 && !r.amnesiac && r.lostIndex === 0) r.contacts = []
+  if (r.contacts.length > 0 && !r.hasLostState && r.lostIndex === 0) r.contacts = []
 }
 
 /**

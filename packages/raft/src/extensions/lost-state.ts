@@ -1,6 +1,6 @@
 // Replicas that lost their disk. The paper assumes that votes and acknowledged entries are never
-// lost. A replica that starts empty, other than at bootstrap, is therefore `amnesiac`: it receives
-// entries, but neither votes nor counts towards a quorum until a leader readmits it.
+// lost. A replica that starts empty, other than at bootstrap, therefore sets `hasLostState`. It
+// receives entries, but neither votes nor counts towards a quorum until a leader readmits it.
 //
 // Example: A leads term 2 and commits entry 8 with B, while C's log ends at 7. B loses its disk. If
 // B voted now, C could win term 3 and overwrite entry 8. Instead:
@@ -21,7 +21,7 @@ import { mustRestore } from './witness.ts'
 /** The leader readmits this replica: it votes from now on, once that is durable. */
 export function becomeReadmitted(r: RaftState, leader: NodeId): void {
   r.mark('raft/amnesiac/readmitted')
-  r.amnesiac = false
+  r.hasLostState = false
   // In this term it may have voted before it lost its state; it does not vote in it again.
   r.vote ??= leader
   r.readmittedSeq = r.seq + 1
@@ -39,7 +39,7 @@ export function becomeReadmitted(r: RaftState, leader: NodeId): void {
  * such voters.
  */
 export function lostIncarnation(r: RaftState): number {
-  return r.amnesiac || r.durableSeq < r.readmittedSeq || (!r.isVoter && mustRestore(r))
+  return r.hasLostState || r.durableSeq < r.readmittedSeq || (!r.isVoter && mustRestore(r))
     ? r.incarnation
     : 0
 }
@@ -49,11 +49,11 @@ export function lostIncarnation(r: RaftState): number {
  * and the peer has that entry, in its log or a snapshot. Otherwise 0.
  */
 export function readmittedIncarnation(r: RaftState, p: Progress): number {
-  if (!p.amnesiac || p.readmitIndex === 0) return 0
+  if (!p.hasLostState || p.readmitIndex === 0) return 0
   return Math.min(p.match, r.commitIndex) >= p.readmitIndex ? p.incarnation : 0
 }
 
 /** Whether any peer has lost its state, and so needs a leader's heartbeats. */
 export function awaitsReadmission(r: RaftState): boolean {
-  return r.peers.some((p) => p.amnesiac)
+  return r.peers.some((p) => p.hasLostState)
 }

@@ -8,7 +8,7 @@ import { wakeLeader } from '../leader/rounds.ts'
 import type { Progress } from '../state/progress.ts'
 import { committable } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
-import { countsAmnesiacs } from './two-voter-quorum.ts'
+import { countsEmptyVoters } from './two-voter-quorum.ts'
 
 /**
  * Records whether a peer has lost its state. Such a peer counts again once it has a membership
@@ -39,7 +39,7 @@ export function noteIncarnation(
   }
   // A hibernating leader would not append the readmission entry.
   wakeLeader(r)
-  p.amnesiac = true
+  p.hasLostState = true
   p.incarnation = incarnation
   r.mark('raft/amnesiac/counted-for-nothing')
   p.readmitRound = r.round + 1
@@ -54,14 +54,14 @@ export function noteIncarnation(
 
 /** Counts a readmitted peer, whose acknowledgements so far may complete a quorum. */
 function countAgain(r: RaftState, p: Progress): void {
-  p.amnesiac = false
+  p.hasLostState = false
   p.incarnation = 0
   maybeCommit(r)
 }
 
 /** Repeats the membership if a peer has lost its state and no membership entry has followed. */
 export function appendReadmissionEntry(r: RaftState): void {
-  if (!r.peers.some((p) => p.amnesiac && p.readmitIndex === 0)) return
+  if (!r.peers.some((p) => p.hasLostState && p.readmitIndex === 0)) return
   // An entry that cannot commit would only block a change of members.
   if (canCommit(r)) repeatMembership(r)
 }
@@ -82,12 +82,12 @@ export function canCommit(r: RaftState): boolean {
     id === r.id || (r.progress.get(id)?.heardAt ?? since) > since ? 1 : 0
   const counts = (id: NodeId): number => {
     const p = r.progress.get(id)
-    return p?.amnesiac === true && !countsAndCaughtUp(r, p) ? 0 : answers(id)
+    return p?.hasLostState === true && !countsAndCaughtUp(r, p) ? 0 : answers(id)
   }
   return committable(r.membership, r.options, counts, answers) > 0
 }
 
 /** Whether a peer that lost its state counts by the two-voter rule, and has nearly caught up. */
 function countsAndCaughtUp(r: RaftState, { match }: Progress): boolean {
-  return countsAmnesiacs(r) && match > 0 && match + r.options.promoteLagEntries >= catchUpIndex(r)
+  return countsEmptyVoters(r) && match > 0 && match + r.options.promoteLagEntries >= catchUpIndex(r)
 }

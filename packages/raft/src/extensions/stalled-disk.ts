@@ -68,7 +68,9 @@ function awaitsSnapshot(r: RaftState, id: NodeId): boolean {
 /** The peer's progress, if the peer has its state and responded within an election timeout. */
 function peerIfUp(r: RaftState, id: NodeId): Progress | undefined {
   const p = r.progress.get(id)
-  return p?.amnesiac === false && p.answeredAt > r.now - r.options.electionTimeoutMs ? p : undefined
+  return p?.hasLostState === false && p.answeredAt > r.now - r.options.electionTimeoutMs
+    ? p
+    : undefined
 }
 
 /**

@@ -20,7 +20,7 @@ export interface QuorumState {
  * it has everything that they lost. Until the leader commits in its term, the group must have no
  * third member, which might hold a later membership from an earlier leader and be elected by it.
  */
-export function countsAmnesiacs(r: QuorumState): boolean {
+export function countsEmptyVoters(r: QuorumState): boolean {
   return r.commitIndex >= r.termStart ? isInEveryQuorum(r, r.id) : isOneOfTwo(r, r.id)
 }
 

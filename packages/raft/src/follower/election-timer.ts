@@ -60,7 +60,7 @@ export function promotable(r: RaftState): boolean {
     !refilling(r) &&
     (r.isVoter || isBeingRemoved(r)) &&
     !lacksCommands(r) &&
-    !r.amnesiac &&
+    !r.hasLostState &&
     upToDate(r.log.lastIndex, r.log.lastEpoch, r.lostIndex, r.lostTerm)
   )
 }

@@ -14,7 +14,7 @@ import { advanceCommit, committableHere } from './append.ts'
  */
 export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void {
   // Lost state: not in plain Raft. A readmission is valid for one incarnation only.
-  if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)
+  if (r.hasLostState && m.vouch === r.incarnation) becomeReadmitted(r, from)
   advanceCommit(r, Math.min(m.commit, committableHere(r)))
   runHeartbeatHooks(r, from, m) // Not in plain Raft.
   const reply = heartbeatReply(r, m.round)

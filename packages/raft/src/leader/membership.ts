@@ -129,7 +129,7 @@ function caughtUp(r: RaftState, id: NodeId): boolean {
   const p = r.progress.get(id)
   // The peer needs the membership entry that names it. Only that entry tells a former witness that
   // it lacks commands.
-  if (p === undefined || p.amnesiac || p.match < Math.max(1, r.configs.lastIndex)) return false
+  if (p === undefined || p.hasLostState || p.match < Math.max(1, r.configs.lastIndex)) return false
   return p.match + r.options.promoteLagEntries >= catchUpIndex(r)
 }
 
@@ -145,7 +145,7 @@ function laggingVoters(r: RaftState): readonly NodeId[] {
   const since = r.now - r.options.electionTimeoutMs
   const isMissing = (id: NodeId): boolean => {
     const p = r.progress.get(id)
-    return p !== undefined && (p.amnesiac || p.answeredAt <= since)
+    return p !== undefined && (p.hasLostState || p.answeredAt <= since)
   }
   // With `commitSlack`, the voters that commit may be too few to elect a successor.
   const elects = electionOutcome(target, r.options, (id) => !isMissing(id)) === 'won'
@@ -282,7 +282,7 @@ export function appendMembership(r: RaftState, membership: Membership): void {
   r.configs.append(entry)
   r.event('membership', { version: membership.version, index })
   // Lost state: not in plain Raft. Committing this entry readmits such peers.
-  for (const p of r.peers) if (p.amnesiac && p.readmitIndex === 0) p.readmitIndex = index
+  for (const p of r.peers) if (p.hasLostState && p.readmitIndex === 0) p.readmitIndex = index
   const before = r.peers
   trackMembers(r)
   broadcastAppend(r)

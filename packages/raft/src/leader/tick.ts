@@ -59,7 +59,7 @@ function isQuorumActive(r: RaftState): boolean {
   const heardAt = (id: NodeId): number => {
     if (id === r.id) return r.now
     const p = r.progress.get(id)
-    return p === undefined || (p.amnesiac && !isSmall) ? Number.NEGATIVE_INFINITY : p.heardAt
+    return p === undefined || (p.hasLostState && !isSmall) ? Number.NEGATIVE_INFINITY : p.heardAt
   }
   return confirmed(r.membership, r.options, heardAt) > since
 }

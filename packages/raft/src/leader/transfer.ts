@@ -25,7 +25,7 @@ import { wakeLeader } from './rounds.ts'
 /** Leadership transfers of Raft. */
 export const transfer: Transfers<RaftState, Progress> = transfers({
   canLead: (r, p) =>
-    r.membership.voters.includes(p.id) && !r.membership.witnesses.includes(p.id) && !p.amnesiac,
+    r.membership.voters.includes(p.id) && !r.membership.witnesses.includes(p.id) && !p.hasLostState,
   // A leader without a majority steps down anyway. With slack the target also waits for voters that
   // can elect it.
   isComplete: (r, p) =>
@@ -58,7 +58,7 @@ function isElectable(r: RaftState, { starved }: Progress): boolean {
   const since = r.now - r.options.electionTimeoutMs
   const votes = (id: NodeId): boolean => {
     const p = r.progress.get(id)
-    return p === undefined || (!p.amnesiac && (p.answeredAt > since || starved.includes(id)))
+    return p === undefined || (!p.hasLostState && (p.answeredAt > since || starved.includes(id)))
   }
   return electionOutcome(r.membership, r.options, votes) === 'won'
 }

@@ -14,7 +14,7 @@ export const recovery: ConsensusRecovery = {
     return {
       rank: [lastTermOf(state), state.lastIndex],
       memberships: [configs.at(hard.commit).membership, configs.last],
-      isJoining: hard.amnesiac,
+      isJoining: hard.hasLostState,
       lacksEntries:
         hard.lacksCommands ||
         configs.hasWitness(id) ||
@@ -33,7 +33,7 @@ export const recovery: ConsensusRecovery = {
       term: epoch,
       commit: index,
       initial,
-      amnesiac: isJoining,
+      hasLostState: isJoining,
     }),
 }
 

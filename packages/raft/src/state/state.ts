@@ -26,7 +26,7 @@ import type {
 import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
 import type { Failover, LeaseDemand } from '@quorate/core/internal'
 import { noFailover } from '@quorate/core/internal'
-import { countsAmnesiacs } from '../extensions/two-voter-quorum.ts'
+import { countsEmptyVoters } from '../extensions/two-voter-quorum.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { RaftMessage } from '../wire/messages.ts'
 import type { HardState } from './hard-state.ts'
@@ -238,7 +238,7 @@ export class RaftState {
   // --- extensions/lost-state.ts ---
 
   /** Whether this replica started empty and has not been readmitted. Persistent. */
-  amnesiac: boolean
+  hasLostState: boolean
   /** A random number for this start, never 0. A readmission is valid for one incarnation only. */
   readonly incarnation: number
   /** The last index at which this log is known to match the current leader's log. */
@@ -379,7 +379,7 @@ export class RaftState {
     this.term = hard.term
     this.vote = hard.vote
     this.initial = hard.initial
-    this.amnesiac = hard.amnesiac
+    this.hasLostState = hard.hasLostState
     // This label decides the number, and with it the hashes of recorded simulations.
     this.incarnation = Math.max(1, init.random.fork('memory').uint32())
     this.lostIndex = hard.lostIndex
@@ -444,6 +444,6 @@ export function roundsOf(r: RaftState): (id: NodeId) => number {
 }
 
 /** Whether a peer is excluded from quorums because it has lost its state. Never in plain Raft. */
-function isIgnored(r: RaftState, { amnesiac }: Progress): boolean {
-  return amnesiac && !countsAmnesiacs(r)
+function isIgnored(r: RaftState, { hasLostState }: Progress): boolean {
+  return hasLostState && !countsEmptyVoters(r)
 }

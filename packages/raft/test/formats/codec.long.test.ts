@@ -215,7 +215,7 @@ test('a hard state is read as it was written', () => {
     vote: fc.option(id, { nil: undefined }),
     commit: number,
     initial: fc.option(membership, { nil: undefined }),
-    amnesiac: fc.boolean(),
+    hasLostState: fc.boolean(),
     lostIndex: number,
     lostTerm: term,
     lacksCommands: fc.boolean(),

@@ -89,7 +89,7 @@ describe('messages of wire version 1', () => {
 describe('a hard state of format 1', () => {
   test.each<[string, Partial<HardState>]>([
     ['01 09 0162 02 03 04 00', { term: 9, vote: 'b', commit: 2, lostIndex: 3, lostTerm: 4 }],
-    ['01 00 00 00 00 00 01', { amnesiac: true }],
+    ['01 00 00 00 00 00 01', { hasLostState: true }],
     ['01 00 00 00 00 00 02 01 010161 00000000', { initial: members }],
     ['01 00 00 00 00 00 04', { lacksCommands: true }],
   ])('is read from %s', (bytes, fields) => {
@@ -176,7 +176,7 @@ describe('after a lost majority', () => {
       learnersNext: ['a'],
     }
     const payload = encode(membershipCodec, joint)
-    const hard = { term: 5, vote: 'b', commit: 1, amnesiac: true, lostIndex: 9, lostTerm: 4 }
+    const hard = { term: 5, vote: 'b', commit: 1, hasLostState: true, lostIndex: 9, lostTerm: 4 }
     const state: DurableState = {
       ...stored([1, 1, 2], hard),
       membershipEntries: [{ index: 3, epoch: 2, kind: 'membership', payload }],

@@ -99,6 +99,6 @@ class RaftChaos extends Chaos<RaftMessage, ChaosOptions> {
       .flatMap(({ voters, outgoing }) => [voters.join(), outgoing.join()])
     if (!halves.includes('a,c')) return false
     const { hardState } = group.replica('c').durable
-    return hardState !== undefined && decode(hardStateCodec, hardState).amnesiac
+    return hardState !== undefined && decode(hardStateCodec, hardState).hasLostState
   }
 }

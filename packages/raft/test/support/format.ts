@@ -53,7 +53,14 @@ function formatMessage(m: RaftMessage): string {
 }
 
 function formatHardState(bytes: Uint8Array): string {
-  const { term, vote, commit, amnesiac: blank, lostIndex, lostTerm } = decode(hardStateCodec, bytes)
+  const {
+    term,
+    vote,
+    commit,
+    hasLostState: blank,
+    lostIndex,
+    lostTerm,
+  } = decode(hardStateCodec, bytes)
   const floor = lostIndex === 0 ? '' : ` floor=${lostIndex}/${lostTerm}`
   return `term=${term} vote=${vote ?? '-'} commit=${commit}${bits({ blank })}${floor}`
 }

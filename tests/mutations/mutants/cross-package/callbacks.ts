@@ -75,7 +75,10 @@ export const mutants: readonly Mutant[] = [
     replace: "    throw new TypeError('identify')\n",
     breaks: 'A certificate that `identify` does not expect ends the process.',
     killedBy: [
-      { file: 'packages/transport-ws/test/callbacks.test.ts', name: 'identify of the dialer' },
+      {
+        file: 'packages/transport-ws/test/callbacks.test.ts',
+        name: 'identify callback of the dialer',
+      },
     ],
   },
   {
@@ -97,7 +100,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/callbacks.test.ts',
-        name: 'authenticate rejects with nothing',
+        name: 'authenticate rejects without a reason',
       },
     ],
   },

@@ -124,7 +124,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-forced-without-vote',
     file: 'packages/raft/src/quorum-loss.ts',
-    find: 'amnesiac: false,',
+    find: 'hasLostState: false,',
     replace: '',
     breaks: 'A forced recovery gives the vote to a replica that was cut within its catching up.',
     killedBy: [

@@ -214,7 +214,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/certificate-names.test.ts',
-        name: 'whether URI:quorate://c/z, DNS:b names host b of cluster c',
+        name: 'URI:quorate://c/z, DNS:b',
       },
     ],
   },
@@ -240,7 +240,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/options.test.ts',
-        name: 'a dialer in Node closes with a reason of any length and alphabet, and leaves no timer',
+        name: 'a dialer in Node escapes and truncates',
       },
     ],
   },

@@ -67,7 +67,10 @@ export const mutants: readonly Mutant[] = [
     replace: '0',
     breaks: 'A command that is larger than the send queue is never sent on a busy link.',
     killedBy: [
-      { file: 'packages/transport-ws/test/large-limits.test.ts', name: 'behind small ones' },
+      {
+        file: 'packages/transport-ws/test/large-limits.test.ts',
+        name: 'larger than the send queue',
+      },
     ],
   },
   {

@@ -216,7 +216,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/certificate-names.test.ts',
-        name: 'whether URI:quorate://c/z, DNS:b names host b of cluster c',
+        name: 'URI:quorate://c/z, DNS:b',
       },
     ],
   },
@@ -229,7 +229,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/certificate-names.test.ts',
-        name: 'a host dials with the certificate of its last reload',
+        name: 'most recently reloaded certificate',
       },
     ],
   },

@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'specification-raft-amnesiac-votes',
     file: 'packages/raft/src/election.ts',
-    find: 'may && !r.amnesiac &&',
+    find: 'may && !r.hasLostState &&',
     replace: 'may &&',
     breaks: 'A voter that lost its disk gives no vote.',
     killedBy: replayOf('raft'),
@@ -33,8 +33,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'specification-raft-amnesiac-counts',
     file: 'packages/raft/src/state/state.ts',
-    find: 'amnesiac && !countsAmnesiacs(r)',
-    replace: 'amnesiac && r.now < 0',
+    find: 'hasLostState && !countsEmptyVoters(r)',
+    replace: 'hasLostState && r.now < 0',
     breaks: 'A voter that lost its disk commits nothing.',
     killedBy: replayOf('raft'),
   },

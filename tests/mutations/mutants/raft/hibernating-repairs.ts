@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'hibernating-repairs-raft-trusts-late-entries',
     file: 'packages/raft/src/extensions/hibernation.ts',
-    find: ' && !r.amnesiac && r.lostIndex === 0',
+    find: ' && !r.hasLostState && r.lostIndex === 0',
     replace: '',
     breaks: 'An empty or damaged replica of Raft goes on asking after late entries.',
     killedBy: [{ file: 'packages/raft/test/recovery/damage.test.ts', name: 'after late entries' }],

@@ -173,8 +173,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-two-without-leader',
     file: `${src}/leader/tick.ts`,
-    find: '(p.amnesiac && !isSmall)',
-    replace: 'p.amnesiac',
+    find: '(p.hasLostState && !isSmall)',
+    replace: 'p.hasLostState',
     breaks:
       'A leader stays while no other voter can lead, so that it can remove a member without state.',
     killedBy: returning('a change to the present members that no quorum confirms'),
@@ -412,7 +412,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/core.ts`,
     find: 'if (r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
     replace:
-      'if (r.amnesiac && r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
+      'if (r.hasLostState && r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
     breaks: 'A member whose damaged log names no members asks whom it can reach.',
     killedBy: damage('a member whose log has lost that it joined'),
   },
@@ -450,16 +450,16 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-readmitted-without-members',
     file: `${src}/extensions/lost-state.ts`,
-    find: 'if (!p.amnesiac || p.readmitIndex === 0) return 0',
-    replace: 'if (!p.amnesiac) return 0',
+    find: 'if (!p.hasLostState || p.readmitIndex === 0) return 0',
+    replace: 'if (!p.hasLostState) return 0',
     breaks: 'A voter that lost its disk knows the members before it is readmitted.',
     killedBy: returning('a founder with nothing is told who the members are, however much is read'),
   },
   {
     id: 'raft-faults-lost-disk-of-two',
     file: `${src}/state/state.ts`,
-    find: '  return amnesiac && !countsAmnesiacs(r)',
-    replace: '  return amnesiac',
+    find: '  return hasLostState && !countsEmptyVoters(r)',
+    replace: '  return hasLostState',
     breaks: 'A group of two goes on with the member whose disk was replaced.',
     killedBy: pairs('a group of two goes on with the member whose disk was replaced'),
   },
@@ -555,8 +555,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-removed-while-others-are-down',
     file: `${src}/leader/membership.ts`,
-    find: '(p.amnesiac || p.answeredAt <= since)',
-    replace: 'p.amnesiac',
+    find: '(p.hasLostState || p.answeredAt <= since)',
+    replace: 'p.hasLostState',
     breaks: 'No change takes a quorum away from a group that has one.',
     killedBy: returning('a member is not removed while the others are too few'),
   },

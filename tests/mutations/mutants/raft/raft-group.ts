@@ -316,8 +316,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-empty-votes',
     file: `${src}/recover.ts`,
-    find: 'amnesiac: init.bootstrap === undefined',
-    replace: 'amnesiac: init.recovered.lastIndex > 0',
+    find: 'hasLostState: init.bootstrap === undefined',
+    replace: 'hasLostState: init.recovered.lastIndex > 0',
     breaks: 'A replica that starts empty in a group that exists does not vote.',
     killedBy: [
       {
@@ -329,7 +329,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-blank-counts',
     file: `${src}/extensions/readmission.ts`,
-    find: '  p.amnesiac = true\n',
+    find: '  p.hasLostState = true\n',
     replace: '',
     breaks: 'A replica that has lost its state counts for nothing.',
     killedBy: [
@@ -368,8 +368,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-vouched-before-durable',
     file: `${src}/extensions/lost-state.ts`,
-    find: 'return r.amnesiac || r.durableSeq < r.readmittedSeq',
-    replace: 'return r.amnesiac',
+    find: 'return r.hasLostState || r.durableSeq < r.readmittedSeq',
+    replace: 'return r.hasLostState',
     breaks: 'A replica that was readmitted counts once it will remember it.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'joint\\.txt' }],
   },

@@ -435,7 +435,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-blank-believes-all',
     file: `${src}/follower/append.ts`,
-    find: 'return r.amnesiac ? r.verified : r.log.lastIndex',
+    find: 'return r.hasLostState ? r.verified : r.log.lastIndex',
     replace: 'return r.log.lastIndex',
     breaks:
       'A replica that has lost its state takes for committed only what this leader has shown it.',
@@ -449,8 +449,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-vouched-for-another',
     file: `${src}/follower/heartbeats.ts`,
-    find: 'if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)',
-    replace: 'if (r.amnesiac && m.vouch !== 0) becomeReadmitted(r, from)',
+    find: 'if (r.hasLostState && m.vouch === r.incarnation) becomeReadmitted(r, from)',
+    replace: 'if (r.hasLostState && m.vouch !== 0) becomeReadmitted(r, from)',
     breaks: 'A replica that lost its disk once more is not the incarnation that was readmitted.',
     killedBy: [
       {
@@ -463,7 +463,7 @@ export const mutants: readonly Mutant[] = [
     id: 'raft-state-lost-again-unseen',
     file: `${src}/extensions/readmission.ts`,
     find: 'if (incarnation === p.incarnation) return',
-    replace: 'if ((incarnation !== 0) === p.amnesiac) return',
+    replace: 'if ((incarnation !== 0) === p.hasLostState) return',
     breaks: 'What was acknowledged before a disk was lost once more proves nothing.',
     killedBy: [
       {

@@ -97,8 +97,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-log-not-compared',
     file: `${src}/election.ts`,
-    find: 'if (may && !r.amnesiac && acceptsLog(r, m)) {',
-    replace: 'if (may && !r.amnesiac) {',
+    find: 'if (may && !r.hasLostState && acceptsLog(r, m)) {',
+    replace: 'if (may && !r.hasLostState) {',
     breaks: 'No replica votes for a log that lacks what it holds.',
     killedBy: [
       {
@@ -286,8 +286,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-learner-refuses-votes',
     file: `${src}/election.ts`,
-    find: 'if (may && !r.amnesiac && acceptsLog(r, m)) {',
-    replace: 'if (may && r.isVoter && !r.amnesiac && acceptsLog(r, m)) {',
+    find: 'if (may && !r.hasLostState && acceptsLog(r, m)) {',
+    replace: 'if (may && r.isVoter && !r.hasLostState && acceptsLog(r, m)) {',
     breaks: 'A replica that does not know yet that it is a voter votes when asked.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'joint-elections\\.txt' }],
   },

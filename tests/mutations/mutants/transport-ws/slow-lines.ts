@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const REPORTED_BYTES_MIN = 4_096',
     replace: 'const REPORTED_BYTES_MIN = Infinity',
     breaks: 'A slow line is taken for dead during each piece of a very large message.',
-    killedBy: [{ file: liveness, name: 'take longer than three checks' }],
+    killedBy: [{ file: liveness, name: 'longer than three liveness checks' }],
   },
   {
     id: 'slow-lines-large-frames-both-ways',
@@ -194,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const BUFFERED_BYTES_MAX = 16_777_216',
     replace: 'const BUFFERED_BYTES_MAX = 2_097_152',
     breaks: 'A connection stays while its answers wait behind the buffers of sockets and proxies.',
-    killedBy: [{ file: liveness, name: 'one frame plus buffers' }],
+    killedBy: [{ file: liveness, name: 'pongs are queued behind' }],
   },
   {
     id: 'slow-lines-busy-receiver-reports-nothing',

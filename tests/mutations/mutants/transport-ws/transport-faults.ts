@@ -225,7 +225,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'name',
     breaks: 'Pages are refused under a name that is configured with a capital letter.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a browser request' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'responds to a browser request' },
     ],
   },
   {
@@ -235,7 +235,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'options.origins ?? []',
     breaks: 'A page is accepted whose origin is a part of the one that is given as text.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a browser request' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'responds to a browser request' },
     ],
   },
   {
@@ -245,7 +245,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'true',
     breaks: 'A listener does not start with a host name from a variable that is not set.',
     killedBy: [
-      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a browser request' },
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'responds to a browser request' },
     ],
   },
   {
@@ -329,7 +329,9 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#dueAt > this.#context.clock.now() + this.#firstMs',
     replace: 'this.#dueAt >= 0',
     breaks: 'A peer is dialed however often `setPeer` is called.',
-    killedBy: [{ file: 'packages/transport-ws/test/link.test.ts', name: 'however often' }],
+    killedBy: [
+      { file: 'packages/transport-ws/test/link.test.ts', name: 'does not postpone the dial' },
+    ],
   },
   {
     id: 'transport-faults-late-handshake-of-earlier-run',
@@ -374,7 +376,7 @@ export const mutants: readonly Mutant[] = [
     replace: "pending.isNamed = pending.dialedBy === 'them'",
     breaks: 'A host that is named anew while its dead run is dialed may have another disk.',
     killedBy: [
-      { file: 'packages/transport-ws/test/identity.test.ts', name: 'dial of a dead process' },
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'dialing a dead process' },
     ],
   },
   {
@@ -386,7 +388,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/tls-files.test.ts',
-        name: 'a warning on a joined server',
+        name: 'only causes a warning',
       },
     ],
   },
@@ -435,7 +437,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/transport-ws/test/tls-files.test.ts',
-        name: 'refuses an empty ca after pfx',
+        name: 'refuses an empty ca option',
       },
     ],
   },

@@ -148,7 +148,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#confirmations === CONFIRMATIONS_MAX)',
     replace: 'if (this.#confirmations < 0)',
     breaks: 'What a peer makes a host say waits within a bound.',
-    killedBy: [{ file: channel, name: 'bulk frames that wait for no confirmation' }],
+    killedBy: [{ file: channel, name: 'bulk frames without waiting for confirmations' }],
   },
   {
     id: 'transport-empty-frames-free',
@@ -177,7 +177,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#named.get(name) === counted) this.#named.delete(name)',
     replace: 'this.#named.delete(name)',
     breaks: 'The end of a socket takes nothing from the next one of the same address and port.',
-    killedBy: [{ file: 'packages/transport-ws/test/strangers.test.ts', name: 'is let in' }],
+    killedBy: [
+      { file: 'packages/transport-ws/test/strangers.test.ts', name: 'is upgraded to a WebSocket' },
+    ],
   },
   {
     id: 'transport-number-as-secret',

@@ -44,7 +44,7 @@ export class RaftDriver implements Driver<Event, Replica> {
       {
         term: hard.term,
         vote: hard.vote ?? nameOf(0),
-        amnesiac: hard.amnesiac,
+        amnesiac: hard.hasLostState,
         storedCommit: hard.commit,
         leader: status.leader ?? nameOf(0),
         commit: status.commitIndex,

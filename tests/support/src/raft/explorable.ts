@@ -34,10 +34,10 @@ class ExplorableRaftCore extends RaftCore {
  * exploration makes millions of them.
  */
 function cloneState(r: RaftState): RaftState {
-  const { id, limits, random, tracer, now, term, vote, initial, amnesiac } = r
+  const { id, limits, random, tracer, now, term, vote, initial, hasLostState } = r
   const { lostIndex, lostTerm, lacksCommands, commitIndex: commit } = r
   const context = { id, limits, random, tracer, now, appliedIndex: r.applied }
-  const hard = { term, vote, initial, amnesiac, lostIndex, lostTerm, lacksCommands, commit }
+  const hard = { term, vote, initial, hasLostState, lostIndex, lostTerm, lacksCommands, commit }
   const copy = new RaftState(context, r.options, hard, r.log, r.configs, commit)
   const peers = r.peers.length === 0 ? r.peers : r.peers.map((p) => p.clone())
   return Object.assign(copy, r, {
@@ -92,7 +92,7 @@ function writeFingerprint(writer: ByteWriter, r: RaftState): void {
     writer.varint(value)
   }
   writer.uint8(
-    flag(r.amnesiac, 0) |
+    flag(r.hasLostState, 0) |
       flag(r.hibernating, 1) |
       flag(r.transferring, 2) |
       flag(r.now < r.noVotesUntil, 3) |
@@ -110,7 +110,7 @@ function writeFingerprint(writer: ByteWriter, r: RaftState): void {
   )
   writer.text(r.transfer === undefined ? '' : `${r.transfer.to} ${String(r.transfer.told)}`)
   writer.text([String(r.relaying), r.relayedBy ?? '', ...r.relays].join(' '))
-  if (r.amnesiac || r.durableSeq < r.readmittedSeq) {
+  if (r.hasLostState || r.durableSeq < r.readmittedSeq) {
     writer.varint(r.incarnation)
     writer.varint(r.verified)
   }
@@ -160,7 +160,7 @@ function writeProgress(writer: ByteWriter, r: RaftState, p: Progress): void {
   }
   writer.uint8(
     flag(p.probing, 0) |
-      flag(p.amnesiac, 1) |
+      flag(p.hasLostState, 1) |
       flag(p.hibernating, 2) |
       flag(p.reading > 0, 3) |
       flag(r.now - p.movedAt >= r.options.heartbeatIntervalMs, 4) |
