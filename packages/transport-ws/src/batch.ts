@@ -1,8 +1,9 @@
-// Packs several frames into one WebSocket message. A frame here is a byte array passed to `send`,
-// not a WebSocket frame. Each frame is prefixed with its length as a varint.
+// Packs several frames into a batch, which is sent as one WebSocket message. A frame here is a byte
+// array passed to `send`, not a WebSocket frame. Each frame is prefixed with its length as a
+// varint.
 //
-// In a message between hosts, the batch follows one byte that gives the message type. On a client
-// connection, the message consists of the batch alone.
+// In a message between hosts, the first byte gives the message type, and the batch follows. On a
+// client connection, the message consists of the batch alone.
 import { QuorateError } from '@quorate/core'
 
 /** Maximum number of frames in one message. Further frames go into the next message. */

@@ -12,7 +12,8 @@ const TOKEN = /^[!-~]{16,}$/
  *
  * The command-line tool sends this header if it is given `QUORATE_TOKEN` or `--token-file`.
  * `connectStore` sends it if it is given the `token` option. Browsers and edge runtimes cannot set
- * headers, so they send the token as a WebSocket subprotocol, which is accepted too.
+ * headers, so they send the token as a WebSocket subprotocol. The returned function accepts that
+ * form too.
  *
  * A client without a valid token gets status 401. Without TLS, anyone who can read the traffic
  * learns the token.
@@ -20,7 +21,8 @@ const TOKEN = /^[!-~]{16,}$/
  * @param tokens Maps each identity to its token. A token must have at least 16 printable ASCII
  *   characters, such as the output of `openssl rand -hex 32`. Surrounding whitespace is ignored.
  *   Access policies can read the identity as `connection.identity`.
- * @throws `INVALID_OPTIONS` if a token is missing or too short, or two identities share one.
+ * @throws `INVALID_OPTIONS` if a token is missing or too short, or if two identities have the same
+ *   token.
  *
  * @example
  * ```ts
@@ -49,8 +51,9 @@ export function bearerTokens(
     throw invalid('each identity must have its own token')
   return ({ headers }) => {
     const hex = headers['sec-websocket-protocol']?.split(AUTHORIZATION_PROTOCOL)[1]
-    // Take the first bearer token from either the header or the subprotocol. A browser may send an
-    // unrelated `Authorization` header, such as a proxy's password, along with the subprotocol.
+    // Use the header if it holds a bearer token, and otherwise the subprotocol. A browser that puts
+    // its token in the subprotocol may also send an unrelated `Authorization` header, such as a
+    // proxy's password.
     const offered = [headers.authorization, hex && Buffer.from(hex, 'hex').toString('latin1')]
     const [token = ''] = offered.flatMap((each) => /^Bearer +(\S+)$/i.exec(each ?? '')?.[1] ?? [])
     const given = digestOf(token)
@@ -60,7 +63,8 @@ export function bearerTokens(
 
 /**
  * Hashes a token for comparison. All digests have the same length, so they can be compared in
- * constant time, which reveals neither a token's content nor its length.
+ * constant time. The duration of a comparison then reveals neither a token's content nor its
+ * length.
  */
 function digestOf(token: string): Buffer {
   return createHash('sha256').update(token).digest()

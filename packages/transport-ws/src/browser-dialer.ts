@@ -22,7 +22,7 @@ export interface WebSocketDialerOptions {
   /**
    * Maximum frame size, in bytes.
    *
-   * Must be at least the host's `frameBytesMax`, or a large response closes the connection.
+   * Must be at least the host's `frameBytesMax`. Otherwise a large response closes the connection.
    *
    * @defaultValue `16_777_216` (16 MiB)
    */
@@ -40,7 +40,8 @@ export interface WebSocketDialerOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * WebSocket subprotocols to offer, which the listener's `authenticate` can read.
+   * WebSocket subprotocols to offer to the host. The `authenticate` function of the host's listener
+   * can read them.
    *
    * @defaultValue `[]`
    */
@@ -80,7 +81,7 @@ const ROOM_CHECK_MS = 10
 /**
  * Creates a dialer that connects a browser client to hosts with the native WebSocket.
  *
- * The listener's `origins` must include the page's origin.
+ * The `origins` option of the host's listener must include the page's origin.
  *
  * @throws `INVALID_OPTIONS` if an option is invalid or unknown. Options that exist only in Node,
  *   such as `tls` and `headers`, count as unknown.
@@ -147,13 +148,14 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       return connection
     },
   }
-  // Outside browsers, register variants of this dialer for clients that have a token. Such a client
-  // first dials without the token. If that fails, it retries with the token in the upgrade request,
-  // as a subprotocol.
+  // Outside browsers, register variants of this dialer for clients that have an authentication
+  // token. Such a client first dials without the token. If that fails, the client dials again and
+  // sends the token as a subprotocol, in a header of the HTTP upgrade request.
   //
-  // Browsers do not get this fallback. The native WebSocket cannot tell a refusal from an outage,
-  // so any outage would put the token into a request header, where proxies may log it. That is
-  // unacceptable in a browser, where the token usually belongs to an end user.
+  // Browsers do not get this fallback. The native WebSocket cannot tell a refused connection from
+  // an outage. Any outage would therefore trigger the second attempt and put the token into a
+  // request header, where proxies may log it. That is unacceptable in a browser, where the token
+  // usually belongs to an end user.
   const isBrowser = Reflect.get(globalThis, 'location') !== undefined
   if (options.protocols === undefined && !isBrowser)
     tokenDialers().set(dialer, (authorization) => ({
@@ -219,7 +221,7 @@ function platformConnection(
     limits,
   )
   // Ignore errors, because a close event always follows and `onclose` reports the failure. The
-  // handler is still needed, because some platforms throw if there is none.
+  // handler is still needed, because some platforms throw if an error event has no handler.
   socket.onerror = () => {}
   socket.onmessage = ({ data }) => {
     // With `binaryType` set to 'arraybuffer', the data is a string or an ArrayBuffer. Test for a

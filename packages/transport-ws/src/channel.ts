@@ -1,5 +1,5 @@
-// An established connection to a peer. It batches the frames sent in one event loop turn, and
-// detects an unresponsive peer.
+// A channel is an established connection to a peer. It combines the frames (the payloads passed to
+// `send`) of one event loop turn into WebSocket messages, and it detects an unresponsive peer.
 //
 // Frames travel in two lanes: `fast` for consensus messages and calls, and `bulk` for snapshots.
 // Only one bulk frame is in flight at a time, so that a snapshot cannot hold up the fast lane.
@@ -75,8 +75,9 @@ export class Channel {
     this.#sender = new PacedSender(ws)
     this.#owner = owner
     const { sendQueueBytesMax } = owner.limits
-    // While the queue is at most half full, let it accept a frame that exceeds its size limit. If
-    // such a frame needed an empty queue, a busy connection might never send it.
+    // Let the queue accept a frame that is larger than the queue's own size limit, as long as the
+    // queue is at most half full. If such a frame needed an empty queue, a busy connection might
+    // never send it.
     this.#queue = new SendQueue(sendQueueBytesMax, messageMemory(), sendQueueBytesMax / 2)
     this.#tagBytes = peer.seals === undefined ? 0 : TAG_BYTES
     ws.on('message', this.#onMessage)
@@ -120,8 +121,9 @@ export class Channel {
   }
 
   /**
-   * Tests a connection that may be dead. Sends a ping immediately, and makes the next liveness
-   * check close the connection unless some data has arrived by then.
+   * Tests a connection that may be dead. Sends a ping immediately, and gives the peer only until
+   * the next liveness check to respond. If no data has arrived by then, that check closes the
+   * connection.
    */
   doubt(): void {
     this.#liveness.doubt()

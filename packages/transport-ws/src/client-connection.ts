@@ -1,6 +1,7 @@
 // One end of a connection between a client and a host. The host, the Node client and the browser
-// client all use this code. Frames sent before the current callback returns are batched into
-// WebSocket messages, and the send queue has a size limit.
+// client all use this code. A frame is a unit of application data, not a WebSocket frame. Outgoing
+// frames wait in a send queue of limited size until the current callback returns. They are then
+// batched into WebSocket messages.
 import {
   isQuorateError,
   type Connection,
@@ -134,7 +135,7 @@ export class ClientConnection implements Connection {
     if (!this.#closing) this.#handlers?.onPartialFrame?.()
   }
 
-  /** Records that the socket has closed, and calls `onClose` once. */
+  /** Records that the socket has closed. Only the first call notifies the `onClose` handler. */
   ended(reason: string): void {
     this.#closing = true
     if (this.#ended) return
@@ -158,7 +159,8 @@ export class ClientConnection implements Connection {
 
   /**
    * Called when the socket may accept more data. Schedules a flush if frames are queued. Returns
-   * true if frames are queued or the socket is still full, to ask for another call.
+   * true if the socket must call this function again, because frames are queued or the socket is
+   * still full.
    */
   readonly #onRoom = (): boolean => {
     if (this.#closing) return false

@@ -1,4 +1,5 @@
-// Connects a Node client to hosts over WebSocket. The version for browsers is browser-dialer.ts.
+// Connects a Node client to hosts over WebSocket. A "dial" is one attempt to connect. The version
+// for browsers is browser-dialer.ts.
 import dns from 'node:dns'
 import type { IncomingMessage } from 'node:http'
 import type { LookupFunction, Socket } from 'node:net'
@@ -33,7 +34,7 @@ export interface WebSocketDialerOptions {
   /**
    * Maximum frame size, in bytes.
    *
-   * Must be at least the host's `frameBytesMax`, or a large response closes the connection.
+   * Must be at least the host's `frameBytesMax`. Otherwise, a large response closes the connection.
    *
    * @defaultValue `16_777_216` (16 MiB)
    */
@@ -52,9 +53,9 @@ export interface WebSocketDialerOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * Interval between liveness checks, in milliseconds.
+   * Interval between checks that the host still responds, in milliseconds.
    *
-   * Three consecutive failures close the connection. Not available in browsers.
+   * Three consecutive failed checks close the connection. This option is not available in browsers.
    *
    * @defaultValue `10_000`
    */
@@ -62,8 +63,8 @@ export interface WebSocketDialerOptions {
   /** TLS options for `wss://`. `ca` replaces Node's default CAs. Not available in browsers. */
   readonly tls?: SecureContextOptions | undefined
   /**
-   * HTTP headers for the upgrade request, which the listener's `authenticate` function can read.
-   * Not available in browsers.
+   * HTTP headers for the request that opens the WebSocket. On the host, the listener's
+   * `authenticate` function can read them. Not available in browsers.
    */
   readonly headers?: Readonly<Record<string, string>> | undefined
   /**
@@ -117,17 +118,18 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   }
   const lookUp = sharedLookups()
   /**
-   * URLs whose latest dial used Node's short default timeout for each IP address, and has not
-   * succeeded. The next dial of such a URL uses a longer timeout. See {@link addressLimit}.
+   * Node tries the IP addresses of a host name in turn, and by default waits only briefly for each.
+   * This set holds the URLs whose latest dial used that default and has not succeeded. The next
+   * dial of such a URL waits longer for each IP address. See {@link addressLimit}.
    */
   const hurried = new Set<string>()
   const dialer: ClientDialer = {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true)
         throw abortError(signal, `connecting to ${shownAddress(address)}`)
-      // The default timeout starts only after the DNS lookup, which has its own timeout. The
-      // resolver normally needs five seconds to skip a name server that is down, and that delay
-      // alone would use up the default timeout.
+      // The default connection timeout starts only after the DNS lookup. The DNS resolver has its
+      // own timeout, and normally needs five seconds to skip a name server that is down. That delay
+      // alone would use up the default connection timeout.
       const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
       const isPatient = hurried.delete(address)
       const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp, isPatient)
@@ -176,7 +178,8 @@ function sharedLookups(): LookupFunction {
       for (const each of waiting.splice(0)) each(...result)
     })
     // Add the lookup to `running` only after `dns.lookup` has returned. That call may throw or call
-    // back synchronously, which would leave an entry that is never removed.
+    // back synchronously. In either case, an entry that was added before the call could stay in
+    // `running` forever.
     if (waiting.length > 0) running.set(key, waiting)
   }
 }
@@ -297,8 +300,8 @@ function connect(
     return new WebSocket(address, options)
   } catch (cause) {
     const message = `not the address of a host: ${shownAddress(address)}`
-    // The original error quotes the full address. Do not attach it as the cause if `shownAddress`
-    // has redacted part of the address, such as a password.
+    // The error from `ws` quotes the full address. Do not attach that error as the cause if
+    // `shownAddress` has redacted part of the address, such as a password.
     throw new QuorateError(
       'INVALID_ARGUMENT',
       message,

@@ -41,8 +41,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
    */
   readonly origins?: readonly string[] | undefined
   /**
-   * Host names that browsers may connect to, in addition to IP addresses and `localhost`. `'*'`
-   * allows any name.
+   * Host names that browsers are allowed to use for this listener. IP addresses and `localhost` are
+   * always allowed. `'*'` allows any name.
    *
    * @defaultValue `[]`
    */
@@ -107,7 +107,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
   /**
    * Maximum total size of all send queues and incomplete incoming messages, in bytes.
    *
-   * Above this limit, the slowest client is disconnected.
+   * Above this limit, the listener disconnects a client. It prefers a client that has many bytes
+   * buffered and has made no recent progress.
    *
    * @defaultValue Incoming messages are limited to `268_435_456` bytes (256 MiB). Send queues count
    *   towards the host's own memory limit for responses.
@@ -116,13 +117,15 @@ export interface WebSocketListenerOptions extends ListenOptions {
   /**
    * Interval between liveness checks, in milliseconds.
    *
-   * Three consecutive failures close the connection.
+   * A check fails if the client has stopped responding or reading. Three consecutive failed checks
+   * close the connection.
    *
    * @defaultValue `10_000`
    */
   readonly checkIntervalMs?: number | undefined
   /**
-   * Timeout from the TCP connection to the end of the WebSocket upgrade, in milliseconds.
+   * Time that a client has to complete the WebSocket upgrade after it has opened the TCP
+   * connection, in milliseconds.
    *
    * @defaultValue `5_000`
    */
@@ -131,13 +134,13 @@ export interface WebSocketListenerOptions extends ListenOptions {
 
 /** A {@link ClientListener} over WebSocket. */
 export interface WebSocketListener extends ClientListener {
-  /** Client port; `undefined` while the listener is not listening. */
+  /** The port that clients connect to; `undefined` while the listener is not listening. */
   readonly port: number | undefined
   /**
    * Replaces the TLS certificates for new connections, and keeps open connections.
    *
-   * With the `server` option, this method only logs a warning. Call `setSecureContext` on that
-   * server instead.
+   * If the listener was created with the `server` option, this method only logs a warning. Call
+   * `setSecureContext` on that server instead.
    *
    * @throws `INVALID_OPTIONS` if the certificates are unusable. The previous certificates stay in
    *   use.
@@ -180,8 +183,8 @@ const OPTIONS = [
 class WsListener implements WebSocketListener {
   readonly #options: WebSocketListenerOptions
   /**
-   * The TLS options given at startup, with which `reload` compares new options. This is a copy,
-   * because the caller may modify its object and then pass that object to `reload`.
+   * The TLS options given at startup. `reload` compares new options with them. This is a copy,
+   * because the caller may modify the original object and then pass it to `reload`.
    */
   readonly #firstTls: TlsOptions
   readonly #sockets = new Sockets()
@@ -298,8 +301,8 @@ class WsListener implements WebSocketListener {
       this.#options.waitingBytesMax === undefined ? (context.responses ?? incoming) : incoming
     const limits = {
       frameBytesMax,
-      // A response can be as large as the host's frame limit, which may exceed the listener's
-      // limit.
+      // A response can be as large as the host's frame limit, even if the listener has a lower
+      // `frameBytesMax` for incoming frames.
       sentBytesMax: Math.max(frameBytesMax, context.limits.frameBytesMax),
       queueBytesMax: this.#queueBytesMax,
       isTight: () => outgoing.isTight,

@@ -11,19 +11,22 @@ import { PacedSender } from './paced-sender.ts'
 import { PartialMessage } from './partial-message.ts'
 import { printable } from './wire.ts'
 
-// Frames are flushed as soon as the current callback returns, because waiting for the next event
-// loop turn would add latency. `nextTick` is captured when this module loads, so that fake timers
-// installed later by a test do not delay frames.
+// Schedules the sending of queued frames for the moment when the current callback returns. Waiting
+// for the next event loop turn would add latency. `nextTick` is captured when this module loads, so
+// that fake timers installed later by a test do not delay frames.
 const soon = process.nextTick.bind(process)
 
 /** A client connection and its liveness check. */
 export interface NodeConnection {
   readonly connection: ClientConnection
-  /** Runs one liveness check. The owner calls this at a fixed interval. */
+  /**
+   * Checks whether the remote side is still sending and reading, and closes the connection after
+   * repeated failures. Call this method at a fixed interval.
+   */
   check(): void
 }
 
-/** The pools that a connection's memory is charged to. */
+/** The shared memory limits that a connection's messages count toward. */
 export interface ConnectionBudget {
   readonly user: string | undefined
   /** The pool for incomplete incoming messages. */
@@ -34,7 +37,7 @@ export interface ConnectionBudget {
   readonly requests?: RequestBudget | undefined
 }
 
-/** Creates a connection over an open socket, and charges its memory to `budget`, if given. */
+/** Creates a connection over an open socket. Its memory counts toward `budget`, if given. */
 export function nodeConnection(
   ws: WebSocket,
   socket: Socket,

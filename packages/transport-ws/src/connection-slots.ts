@@ -1,6 +1,6 @@
 // Limits the connections of a listener, both in total and per IP address. Each connection holds a
-// slot. When a limit is reached, a connection of the user with the most slots is closed to make
-// room for another user.
+// slot. When a limit is reached, the user with the most slots loses a connection to make room for
+// another user. Closing a connection for this reason is called eviction.
 import { fairPool, type Clock, type FairPool, type PoolShare } from '@quorate/core'
 
 /** One connection's share of the total limit and of the per-address limit. */
@@ -21,7 +21,8 @@ export class ConnectionSlots {
 
   /**
    * Reserves a slot for a new connection, or returns the reason for refusing the connection. If a
-   * limit has been reached, only an authenticated user can get a slot, by evicting a connection.
+   * limit has been reached, only an authenticated user can get a slot, and another user's
+   * connection is evicted to free that slot.
    *
    * @param evict - called if this connection is later evicted
    */

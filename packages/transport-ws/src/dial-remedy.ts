@@ -26,7 +26,8 @@ export function dialRemedy(
 
 /**
  * Whether the options appear to give the CA as a file path instead of as PEM text. The path may be
- * in `ca`, or in `caFile`, which is an option of `openStore` only. Node silently ignores both.
+ * in `ca`, or in `caFile`, an option that only `openStore` understands. In both cases, Node
+ * silently ignores the path.
  */
 function hasCaPath(tls: SecureContextOptions): boolean {
   return 'caFile' in tls || (typeof tls.ca === 'string' && !tls.ca.includes('-----BEGIN'))

@@ -1,4 +1,5 @@
-// Opens a WebSocket to another host, up to the point where the handshake can begin.
+// Opens a WebSocket to another host. The caller then runs the handshake between the two hosts over
+// that WebSocket.
 import dns from 'node:dns'
 import { isIP, type Socket } from 'node:net'
 import type { PeerCertificate, SecureContextOptions } from 'node:tls'
@@ -10,10 +11,10 @@ import { answerPings } from './pongs.ts'
 /**
  * Returns the socket option that sets how long Node tries each IP address of a host name.
  *
- * By default, Node gives up on each address but the last after 250 ms. A round trip to a distant
- * host can take longer, so a "patient" dial allows more time per address. Callers alternate between
- * patient and default dials, because the short default lets a dial skip many unresponsive addresses
- * before it times out.
+ * By default, Node tries each address except the last for only 250 ms. A round trip to a distant
+ * host can take longer, so `isPatient` raises that limit. The short limit is useful too: it lets a
+ * connection attempt skip many unresponsive addresses before the attempt times out. Callers
+ * therefore alternate between the two limits.
  */
 export function addressLimit(isPatient: boolean): { autoSelectFamilyAttemptTimeout?: number } {
   return isPatient ? { autoSelectFamilyAttemptTimeout: 1_250 } : {}
@@ -29,7 +30,10 @@ export interface DialOptions {
   /** Whether to allow more time for each IP address of the host. See {@link addressLimit}. */
   readonly isPatient?: boolean
   readonly payloadBytesMax: number
-  /** This host's certificates, and a function that verifies the peer's. Only for `wss:` URLs. */
+  /**
+   * This host's certificates, and a function that verifies the peer's certificate. Set this option
+   * only for `wss:` URLs.
+   */
   readonly tls?:
     | (SecureContextOptions & {
         readonly checkServerIdentity: (
@@ -70,9 +74,9 @@ export function dial(options: DialOptions): WebSocket {
     })
   }
   const ws = new WebSocket(options.url, {
-    // Start the timer only after the DNS lookup, which has its own timeout. By default, the
-    // resolver needs five seconds to skip a name server that is down, and that delay alone would
-    // use up the dial timeout.
+    // Start the timer for `timeoutMs` only after the DNS lookup, which has its own timeout. By
+    // default, the resolver needs five seconds to skip a name server that is down, and that delay
+    // alone would use up `timeoutMs`.
     lookup(name, how, done) {
       dns.lookup(name, how, (...result) => {
         startTimer()
@@ -91,7 +95,7 @@ export function dial(options: DialOptions): WebSocket {
     maxFragments: FRAGMENTS_MAX,
     autoPong: false,
     // Use an all-zero WebSocket mask, which leaves the payload unchanged. Masking protects proxies
-    // from bytes chosen by untrusted web pages, and a host is not a web page.
+    // from bytes chosen by untrusted web pages, so connections between hosts do not need it.
     generateMask: (mask) => void mask.fill(0),
     // The cast is needed because the typings of `ws` and of `node:tls` declare different return
     // types for `checkServerIdentity`.

@@ -3,20 +3,21 @@
 // connection, this host pings that connection. If a pong arrives, both processes are running, and
 // the new process is refused as a duplicate.
 //
-// A process is identified by the random `instance` in its hello, the first handshake message. The
-// code calls the string form of that ID a `run`.
+// The first message of a handshake is called a hello. It contains a random `instance` that
+// identifies the sender's process, and the ID of the sender's storage. The code calls the string
+// form of `instance` a `run`.
 import { QuorateError, type Clock, type NodeId } from '@quorate/core'
 import type { Channel } from './channel.ts'
 import type { Hello } from './wire.ts'
 
 /**
- * How long the existing connection gets to respond to a ping. After this time, a new process with
- * the same storage ID may replace the connection.
+ * How long this host waits for a pong on the existing connection. If none arrives, a new process is
+ * allowed to replace the connection, provided that it has the same storage ID as the old process.
  */
 const RESTART_WAIT_MS = 1_000
 /**
- * A process that was refused as a duplicate remembers the refusal for the maximum backoff plus this
- * time. That is long enough for the process to dial again.
+ * A process that was refused as a duplicate remembers the refusal for this time plus the maximum
+ * delay between two dials. That is long enough for the process to dial again.
  */
 const REFUSAL_MS = 2_000
 
@@ -41,15 +42,16 @@ export class Duplicates {
 
   /**
    * Checks the hello of a process whose host ID is already connected through `channel`. Returns
-   * normally if the process may replace that connection. A refused process dials again, so the
-   * result of a ping sent by one call is evaluated by a later call.
+   * normally if the process may replace that connection. This method does not wait for a pong. It
+   * sends the ping and refuses the process. When the process dials again, the next call checks
+   * whether the pong has arrived.
    *
-   * A process with a different storage ID is refused until the liveness checks have closed the
-   * existing connection. Accepting it would permanently lock out the storage of the connected
-   * process, which may only be paused.
+   * A new process with a different storage ID is refused until the transport's liveness checks have
+   * closed the existing connection. The old process might only be paused. If this host accepted the
+   * new storage ID, it would refuse the old storage ID from then on.
    *
-   * @throws QuorateError `UNAUTHORIZED` if the connected process has responded to the ping, or
-   *   `CONFLICT` if it may still respond
+   * @throws QuorateError `UNAUTHORIZED` if the old process has responded to the ping, or `CONFLICT`
+   *   if the old process might still respond
    */
   check(channel: Channel, hello: Hello): void {
     const [run, connected] = [hello.instance.join(), channel.peer.hello]
@@ -69,8 +71,8 @@ export class Duplicates {
   }
 
   /**
-   * Clears the recorded refusals. Called when a peer accepts this process, which shows that the
-   * other process with this host ID is gone.
+   * Clears the recorded refusals. Call this method when a peer accepts this process, because that
+   * shows that the other process with this host ID is gone.
    */
   onAccepted(): void {
     this.#refusals.clear()
@@ -78,9 +80,9 @@ export class Duplicates {
 
   /**
    * Keeps a duplicate process from connecting to further peers. If this process was recently
-   * refused as a duplicate, it may complete handshakes only with the peers that refused it. A
-   * different peer might accept it by mistake: a peer that has just restarted has no connection to
-   * the original process, and so cannot detect the duplicate.
+   * refused as a duplicate, it is allowed to complete handshakes only with the peers that refused
+   * it. A different peer might accept it by mistake: a peer that has just restarted has no
+   * connection to the original process, and so cannot detect the duplicate.
    *
    * @throws QuorateError `CONFLICT` if there are recent refusals and none came from this peer
    */
@@ -94,7 +96,7 @@ export class Duplicates {
 
 /**
  * Returns the reason for refusing a duplicate process. Do not change the text: the refused process
- * recognises the refusal by comparing it.
+ * recognises the refusal by this exact text.
  */
 export function alreadyConnected(id: NodeId): string {
   return `another process with the ID ${id} is already connected: give each host its own ID, or stop that process first`

@@ -1,6 +1,7 @@
 // Checks whether a peer's process has exited, after the connection to the peer has closed. The
 // probe connects to the peer's port, and takes a refused connection to mean that the process is
-// gone. It sends no request. Reconnecting is a separate task, done in link.ts.
+// gone. The probe sends no request. It does not restore the closed connection either: `link.ts`
+// does that.
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Clock, Timer } from '@quorate/core'
@@ -11,7 +12,7 @@ import type { DialOptions } from './dial.ts'
  * and then reset it, so the probe retries after a reset.
  */
 const ATTEMPTS_MAX = 3
-/** If the peer accepts the connection and does not reset it within this time, it is alive. */
+/** A peer counts as alive if it accepts the connection and keeps it open for this long. */
 const RESET_WAIT_MS = 100
 
 /** Options of {@link probeGone}. */
@@ -52,7 +53,7 @@ export function probeGone(options: GoneProbeOptions): () => void {
 }
 
 /**
- * Opens the probe's connection. It uses TLS if the peer expects TLS, because the peer logs a
+ * Opens the probe's connection. The probe uses TLS if the peer expects TLS, because the peer logs a
  * warning when a connection closes without completing the TLS handshake.
  */
 function open({ url, tls }: GoneProbeOptions): Socket {
@@ -65,7 +66,7 @@ function open({ url, tls }: GoneProbeOptions): Socket {
 
 /**
  * Whether the error has the given code. If a host name has several IP addresses, Node reports their
- * errors in an `AggregateError`, and a match in any of them counts.
+ * errors in an `AggregateError`. It is then enough for one of those errors to have the code.
  */
 function hasCode(error: NodeJS.ErrnoException, code: string): boolean {
   if (!(error instanceof AggregateError)) return error.code === code

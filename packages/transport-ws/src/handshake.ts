@@ -1,7 +1,7 @@
 // The handshake between two hosts, as a state machine without I/O. The dialer is the host that
 // opened the connection, and the acceptor is the other host. A handshake has four messages:
 //
-// 1. The dialer sends a hello, which identifies it and lists fingerprints of its shared secrets.
+// 1. The dialer sends a hello, which names the dialer and lists fingerprints of its shared secrets.
 // 2. The acceptor sends its own hello, with a proof that it knows one of those secrets.
 // 3. The dialer sends its proof.
 // 4. The acceptor sends an accept message.
@@ -33,9 +33,14 @@ import {
 /** The information that a host presents in its handshakes. */
 export interface Identity {
   readonly context: TransportContext
-  /** A random ID generated each time the host starts, from which peers detect a restart. */
+  /**
+   * A random ID that is generated each time the host starts. Peers detect a restart by a change of
+   * this ID.
+   */
   readonly instance: Uint8Array
-  /** Returns the current shared secrets, which a reload can replace. */
+  /**
+   * Returns the current shared secrets. They can change when the transport's settings are reloaded.
+   */
   keys(): readonly SharedKey[]
 }
 
@@ -140,8 +145,8 @@ export class Handshake {
       return { send: [], refusal: { ...message.refusal, by: 'them' } }
     }
     if (message.kind === 'hello' && this.#state === 'hello') {
-      // Keep a copy of the encoded hello. The proofs, and the keys that authenticate later
-      // messages, are computed from these bytes.
+      // Keep a copy of the encoded hello. It is an input to the proofs, and to the keys that
+      // authenticate later messages.
       this.#theirs = bytes.slice()
       return this.#role === 'dialer' ? this.#answered(message.hello) : this.#greeted(message.hello)
     }
@@ -176,8 +181,8 @@ export class Handshake {
     if (this.#key === undefined && (keys.length > 0 || chosen !== undefined)) {
       throw new QuorateError('UNAUTHORIZED', secretReason(keys.length, hello.keys.length))
     }
-    // The acceptor computed its proof over its hello with an empty `proof` field, so rebuild those
-    // bytes.
+    // The acceptor computed its proof from an encoding of its hello in which `proof` was empty.
+    // Rebuild that encoding to verify the proof.
     this.#theirs = encodeHello({ ...hello, proof: EMPTY })
     if (this.#key === undefined) {
       if (hello.proof.length > 0) throw new QuorateError('MALFORMED', 'a proof of no secret')

@@ -23,9 +23,9 @@ import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 
 /**
- * Maximum number of candidates. A candidate is a socket that arrived when a connection limit had
- * been reached, and that stays open so that it can authenticate. If its user holds less than a fair
- * share of the connections, it then replaces another user's connection.
+ * Maximum number of candidates. A candidate is a socket that arrived after a connection limit had
+ * been reached. It stays open so that it can authenticate. If the authenticated user has less than
+ * a fair share of the connections, the candidate replaces a connection of another user.
  */
 const CANDIDATES_MAX = 64
 
@@ -62,7 +62,10 @@ export interface GateOptions {
   readonly connectionsMax: number
   /** Maximum number of concurrent connections from one IP address. */
   readonly connectionsPerAddressMax: number
-  /** Time allowed for a new socket to complete the WebSocket upgrade and any handshake. */
+  /**
+   * Time allowed for a new socket to complete the WebSocket upgrade, and any handshake that follows
+   * the upgrade.
+   */
   readonly handshakeTimeoutMs: number
   /** Origins of the web pages that may connect, exactly as browsers send them. */
   readonly origins: readonly string[]
@@ -83,30 +86,30 @@ export interface GateOptions {
   /**
    * Whether to refuse token probes without calling `authenticate`. A token probe is a connection
    * attempt in which a client leaves out its token on purpose, to learn whether the port expects
-   * the token in a header or in a message. `authenticate` might count that as a failed sign-in.
+   * the token in a header or in a message. `authenticate` might count a probe as a failed sign-in.
    */
   readonly refusesTokenProbes?: boolean | undefined
   /**
-   * Maps an identity to the user whose share of the connection limits it uses. By default, each
-   * identity is its own user.
+   * Returns the user that an identity belongs to. The connection limits are shared fairly among
+   * users. By default, each identity counts as a separate user.
    */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
   /**
-   * Returns whether `/readyz` should respond with 200 or with 503. The route does not exist without
-   * this function, or on a server supplied by the caller.
+   * Returns true if `/readyz` should respond with 200, and false for 503. The route does not exist
+   * if this function is omitted, or if the caller supplies the HTTP server.
    */
   readonly isReady?: (() => boolean) | undefined
 }
 
 /**
- * An accepted connection. The handshake timeout closes it unless its new owner calls
- * {@link Accepted.settled} in time.
+ * An accepted connection. The receiver of `onAccepted` must call {@link Accepted.settled} before
+ * the handshake timeout expires, or else the connection is closed.
  */
 export interface Accepted {
   readonly ws: WebSocket
   readonly socket: Socket
   readonly request: IncomingMessage
-  /** The result of `authenticate`; `undefined` without that option. */
+  /** The result of `authenticate`, or `undefined` if that option is not set. */
   readonly identity: string | undefined
   readonly user: string | undefined
   /** Cancels the handshake timeout. Call this method when the handshake has ended. */
@@ -127,7 +130,10 @@ interface Counted {
   readonly socket: Socket
   /** The handshake timeout; `undefined` once the handshake has ended. */
   deadline: Timer | undefined
-  /** The socket's share of the connection limits; `undefined` while the socket is a candidate. */
+  /**
+   * The socket's reserved place within the connection limits. It is `undefined` while the socket is
+   * a candidate (see `CANDIDATES_MAX`).
+   */
   slot: Slot | undefined
 }
 
@@ -141,15 +147,17 @@ export class Listening {
   readonly #wss: WebSocketServer
   readonly #sockets = new Set<Counted>()
   /**
-   * Sockets accepted on our own port, keyed by {@link nameOf}. The key is a string because, with
-   * TLS, the 'connection' and 'upgrade' events pass different socket objects for one connection.
+   * The sockets of a server that this class created, keyed by {@link nameOf}. The socket object
+   * cannot serve as the key: with TLS, the 'connection' and 'upgrade' events pass different socket
+   * objects for the same connection.
    */
   readonly #named = new Map<string, Counted>()
   readonly #slots: ConnectionSlots
   readonly #candidates = new Set<Counted>()
   /**
-   * Holds a callback for each pending upgrade request whose path is not ours. The callback responds
-   * with 404, unless another 'upgrade' listener on the server has already responded.
+   * Holds a callback for each pending upgrade request for a path other than `options.path`. The
+   * callback responds with 404, unless another 'upgrade' listener on the server has already
+   * responded.
    */
   readonly #unclaimed = new Set<() => void>()
   #listened: Promise<void> | undefined
@@ -264,7 +272,10 @@ export class Listening {
     await new Promise<void>((resolve) => server.close(() => resolve()))
   }
 
-  /** Counts a new socket on our own port against the limits, and starts its handshake timeout. */
+  /**
+   * Counts a new socket against the limits, and starts its handshake timeout. It is called only for
+   * a server that this class created.
+   */
   readonly #onConnection = (socket: Socket): void => {
     const counted = this.#count(socket)
     if (counted === undefined) return void socket.destroy()
@@ -299,8 +310,8 @@ export class Listening {
     })
     const counted: Counted = { socket, deadline, slot: isFull ? undefined : slot }
     if (isFull) this.#candidates.add(counted)
-    // If there are too many candidates, close the oldest. Refusing the newest instead would let
-    // idle sockets fill the set and keep all other users from authenticating.
+    // If there are too many candidates, close the oldest. If the newest were refused instead, idle
+    // sockets could fill the set and keep all other users from authenticating.
     const [oldest] = this.#candidates
     if (oldest !== undefined && this.#candidates.size > CANDIDATES_MAX) {
       this.#candidates.delete(oldest)
@@ -317,8 +328,8 @@ export class Listening {
   }
 
   /**
-   * Charges a socket to its user, and reserves a slot if the socket is still a candidate. Returns
-   * the reason for refusing the socket if no slot is available.
+   * Counts a socket as a connection of `user`, and reserves a slot if the socket is still a
+   * candidate. If no slot is available, returns the reason for refusing the socket.
    */
   #assign(counted: Counted, user: string | undefined): string | undefined {
     const { socket } = counted
@@ -337,7 +348,7 @@ export class Listening {
     const fault = originFault(request, this.#gate)
     if (fault !== undefined) return this.#reject(request, stream, 403, fault)
     // Reject an upgrade request that has a body. For such a request, newer versions of Node pass a
-    // stream that is not the socket.
+    // separate stream instead of the socket, and the code below needs the socket.
     if (!(stream instanceof Socket)) return this.#reject(request, stream, 400, 'a body')
     const counted = this.#owned ? this.#named.get(nameOf(stream)) : this.#count(stream)
     if (counted === undefined) return this.#reject(request, stream, 503, undefined)
@@ -362,7 +373,7 @@ export class Listening {
       const reason = error instanceof Error ? error.message : 'authenticate failed'
       const expiry = expiryHeader(error)
       // Respond with 401 if `authenticate` threw because the credentials have expired. Any other
-      // error means that the credentials could not be checked, so respond with 503, which lets the
+      // error means that the credentials could not be checked, so respond with 503 to let the
       // client retry.
       this.#reject(request, stream, expiry === undefined ? 503 : 401, printable(reason), expiry)
     })
@@ -381,9 +392,9 @@ export class Listening {
   }
 
   /**
-   * Responds with 404 to an upgrade request whose path is not ours. If the server has other
-   * 'upgrade' listeners, the path may belong to one of them. In that case, the 404 is sent only if
-   * no listener has responded within the handshake timeout.
+   * Responds with 404 to an upgrade request for a path other than `options.path`. If the server has
+   * other 'upgrade' listeners, the path may belong to one of them. In that case, the 404 is sent
+   * only if no listener has responded within the handshake timeout.
    */
   #onOtherPath(request: IncomingMessage, stream: Duplex): void {
     if (this.#server.listenerCount('upgrade') === 1)
@@ -439,7 +450,8 @@ const STATUS: Readonly<Record<number, string>> = {
 
 /**
  * Whether the request is a token probe (see {@link GateOptions.refusesTokenProbes}). Node clients
- * mark a probe with a header. Browsers and clients of release 0.6.0 use a query parameter.
+ * mark a probe with a header. Browsers use a query parameter instead, and so do all clients of
+ * release 0.6.0.
  */
 function isTokenProbe({ headers, url = '' }: IncomingMessage): boolean {
   return TOKEN_PROBE in headers || url.split(/[?&]/).includes(TOKEN_PROBE)
@@ -467,7 +479,7 @@ function settle(counted: Counted): void {
 
 /**
  * Returns a key that identifies a TCP connection. The key includes the local address, because a
- * client can connect from one port to several IP addresses of this machine.
+ * client can use the same source port for connections to several IP addresses of this machine.
  */
 function nameOf(socket: Socket): string {
   return `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}`
@@ -497,8 +509,8 @@ function ownServer(gate: GateOptions, tls: TlsOptions | undefined): Server | Sec
 
 /**
  * Returns the status for a plain HTTP request: the readiness status for `/readyz`, and otherwise
- * 426 (Upgrade Required). The method is ignored, because load balancers send their health checks
- * with `GET`, `HEAD` or `OPTIONS`.
+ * 426 (Upgrade Required). The HTTP method is ignored, because load balancers send their health
+ * checks with `GET`, `HEAD` or `OPTIONS`.
  */
 function statusOf({ url = '' }: IncomingMessage, { isReady }: GateOptions): number {
   if (isReady === undefined || url.split('?', 1)[0] !== '/readyz') return 426

@@ -1,6 +1,9 @@
-// Detects a connection whose remote side has stopped sending or has stopped reading. It counts
-// failed checks instead of measuring elapsed time. That way, if this process is paused, it can read
-// the messages that arrived during the pause before it declares the remote side dead.
+// Detects a connection whose remote side has stopped sending or has stopped reading. Incoming bytes
+// show that the remote side sends, and WebSocket pongs show that it reads.
+//
+// A check runs at a fixed interval, and this code counts failed checks instead of measuring elapsed
+// time. If this process is paused, it can therefore read the messages that arrived during the pause
+// before it declares the remote side dead.
 import type { Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
 import { WebSocket } from 'ws'
@@ -10,17 +13,18 @@ import { payloadBytesMax } from './paced-sender.ts'
 const BAD_CHECKS_MAX = 3
 /**
  * If at least this many bytes arrive between two checks, a missing pong is tolerated. On a slow
- * link, the pong may be queued behind the incoming data.
+ * connection, the pong may be queued behind the incoming data.
  */
 const BUSY_BYTES_MIN = 65_536
 /**
  * If at least this many bytes arrive between two checks, this side sends an unsolicited pong to
- * show that it is reading. An idle connection, with only pings and pongs, stays below this value.
+ * show that it is reading. An idle connection carries only pings and pongs, so it receives fewer
+ * bytes than this.
  */
 const REPORTED_BYTES_MIN = 4_096
 /**
- * How many bytes may be ahead of a pong in socket and proxy buffers, in addition to one message of
- * the maximum size. Each such buffer often holds 4 MiB.
+ * How many bytes may be queued ahead of a pong in the buffers of sockets and proxies, in addition
+ * to one message of the maximum size. A single such buffer often holds 4 MiB.
  */
 const BUFFERED_BYTES_MAX = 16_777_216
 
@@ -39,7 +43,7 @@ export class Liveness {
   #stuck = 0
   /** Whether any pong has arrived since the previous check. */
   #answered = false
-  /** Bytes received since the last pong, counted only while outgoing data is buffered. */
+  /** Bytes received since the last pong. The count is reset whenever the send buffer is empty. */
   #unanswered = 0
   #isReporting = false
 
@@ -63,10 +67,10 @@ export class Liveness {
     const received = bytesRead - this.#bytesRead
     this.#silent = received === 0 ? this.#silent + 1 : 0
     this.#bytesRead = bytesRead
-    // `taken` is the number of outgoing bytes that the operating system has accepted. Node passes
-    // its whole buffer in one write, and `taken` grows only when that write completes. On a slow
-    // link this can take several checks, so pongs also count as evidence that the remote side
-    // reads.
+    // `taken` is the number of outgoing bytes that the operating system has accepted. If it grows,
+    // the remote side is reading. However, Node passes its whole buffer to the operating system in
+    // one write, and `taken` grows only when that write completes. On a slow connection, one write
+    // can last for several checks, so a pong also counts as evidence of reading.
     const taken = bytesWritten - this.#socket.writableLength
     const waits = this.#socket.writableLength > 0
     this.#unanswered = waits && !this.#answered ? this.#unanswered + received : 0
@@ -79,8 +83,9 @@ export class Liveness {
     if (this.#silent >= BAD_CHECKS_MAX) return 'the other side does not respond'
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
     if (this.#silent > 0) this.ping()
-    // The remote side is sending data, and its next ping may be queued behind much of that data.
-    // Send an unsolicited pong (RFC 6455, section 5.5.3) to show that this side is reading.
+    // The remote side is sending data, so its next ping may be queued behind much of that data.
+    // Without waiting for that ping, send a pong (RFC 6455, section 5.5.3) to show that this side
+    // is reading.
     if (received >= REPORTED_BYTES_MIN) this.#report()
     return undefined
   }
@@ -96,8 +101,8 @@ export class Liveness {
   }
 
   /**
-   * Tests a connection that may be dead. Sends a ping immediately, and makes the next check fail
-   * the connection unless some data has arrived by then.
+   * Tests a connection that may be dead. Sends a ping immediately. Unless some data arrives before
+   * the next check, that check reports the connection as dead.
    */
   doubt(): void {
     this.#silent = Math.max(this.#silent, BAD_CHECKS_MAX - 1)

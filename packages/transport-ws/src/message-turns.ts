@@ -1,7 +1,7 @@
-// Applies backpressure to large client messages. A host limits how many bytes of large requests it
-// handles at once (its request budget), so each large message needs a turn: permission from the
-// budget to be received. When an incoming message turns out to be large, its socket is paused until
-// the turn is granted.
+// Applies backpressure to large client messages. A host has a request budget, which limits how many
+// bytes of large requests the host handles at the same time. Before the host receives a large
+// message, the budget must grant a permission, called a turn. When an incoming message proves to be
+// large, its socket is paused until the turn is granted.
 import type { Socket } from 'node:net'
 import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
 import type { RequestBudget, RequestTurn } from '@quorate/core/internal'

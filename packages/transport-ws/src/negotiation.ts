@@ -17,8 +17,8 @@ export interface NegotiationOptions {
   readonly timeoutMs: number
   readonly dials: boolean
   /**
-   * Called once, when the handshake ends. The call is synchronous with the last handshake message,
-   * so the callback can attach its own listener before the next message is delivered.
+   * Called once, when the handshake ends. The callback runs synchronously while the last handshake
+   * message is handled, so it can attach its own message listener without missing a message.
    */
   onVerdict(verdict: Verdict): void
 }
@@ -78,9 +78,9 @@ export function negotiate(
   }
   const onData = (chunk: Uint8Array): void => {
     strangerBytes += chunk.length
-    // The chunk that completes the handshake may also contain ordinary messages, and so exceed the
-    // limit. That is allowed: `ws` handles each chunk before this listener runs, so `proven` is
-    // already true.
+    // The chunk that completes the handshake may also contain ordinary messages, and may therefore
+    // exceed the limit. Such a chunk is accepted. `ws` handles each chunk before this listener
+    // runs, so the handshake has already succeeded and `proven` is true.
     if (proven || strangerBytes <= STRANGER_BYTES_MAX) return
     fail({ code: 'LIMIT_EXCEEDED', reason: 'too many bytes in a handshake' })
     ws.terminate()

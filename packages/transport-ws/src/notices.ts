@@ -1,9 +1,10 @@
 // A notice is a short message with which a host tells its peers that a slow function is blocking
-// its main thread. The host's connections are blocked too, so a second thread sends the notice, in
-// a header of a new WebSocket upgrade request.
+// its main thread. The blocked thread cannot use the host's connections, so a second thread sends
+// the notice. It makes a new WebSocket upgrade request to each peer, and puts the notice in a
+// header.
 //
-// The request is authenticated by the host's TLS certificate, and by one HMAC tag for each shared
-// secret. Releases that do not support notices ignore the header.
+// The request is authenticated by the host's TLS certificate, and by one HMAC tag for each secret
+// that the host shares with its peers. Releases that do not support notices ignore the header.
 import { createHmac } from 'node:crypto'
 import type { Beacon, NodeId } from '@quorate/core'
 import type { PeerTlsOptions } from './options.ts'
@@ -16,7 +17,7 @@ const TAG_LABEL = 'quorate notice\0'
 export interface Notice {
   readonly cluster: string
   readonly from: NodeId
-  /** A random ID of the sender's process, which changes when the sender restarts. */
+  /** A random ID of the sender's process. The ID changes when the sender restarts. */
   readonly run: unknown
   /**
    * Increases with each notice from one process, so the receiver can ignore late or replayed
@@ -29,9 +30,10 @@ export interface Notice {
 // Source code of the function that sends notices from the second thread.
 //
 // The function checks that the receiver's certificate comes from a trusted CA. It does not check
-// which host the certificate belongs to, because the `identify` callback cannot be passed to
-// another thread. The weaker check is acceptable because a notice contains no function arguments or
-// stored values, and because the response is ignored.
+// which host the certificate belongs to. That would need the `identify` callback of the TLS
+// options, and a callback cannot be passed to another thread. The weaker check is acceptable
+// because a notice contains no function arguments or stored values, and because the response is
+// ignored.
 const SOURCE = `({ sender, urls, secrets, tls, header, label }) => (text) => {
   const load = (name) => process.getBuiltinModule(name)
   const { createHmac, randomBytes } = load('crypto'), { Buffer } = load('buffer')
@@ -74,8 +76,8 @@ export function beaconOf(
 }
 
 /**
- * Parses and authenticates a notice header. Throws if the header is malformed, or if this host has
- * shared secrets and the header has no valid tag for any of them.
+ * Parses and authenticates a notice header. Throws if the header is malformed. If this host has
+ * shared secrets, it also throws unless the header has a valid tag for at least one of them.
  */
 export function readNotice(header: string, keys: readonly SharedKey[]): Notice {
   const [body = '', ...tags] = header.split('.', 32)

@@ -56,7 +56,7 @@ export interface WebSocketsOptions {
    * up to four, starting with the preferred secret.
    *
    * The secret is never sent. Both peers prove that they know it, and authenticate each message
-   * with a per-connection key. Messages are not encrypted.
+   * with a per-connection key. The secret does not encrypt the messages.
    *
    * @defaultValue No secret.
    */
@@ -66,13 +66,14 @@ export interface WebSocketsOptions {
   /**
    * Interval between liveness checks, in milliseconds.
    *
-   * Three consecutive failures close the connection.
+   * Three consecutive failed checks close the connection.
    *
    * @defaultValue `3_000`
    */
   readonly checkIntervalMs?: number | undefined
   /**
-   * Timeout for connecting and completing the handshake in milliseconds, excluding DNS lookup.
+   * Timeout in milliseconds for connecting and completing the handshake. The DNS lookup does not
+   * count toward it.
    *
    * @defaultValue `5_000`
    */
@@ -183,8 +184,8 @@ function copyPart(part: unknown): unknown {
 }
 
 /**
- * Validates a peer's URL and returns it in normalised form. The empty string, which marks a peer
- * that is never dialed, is returned unchanged.
+ * Validates a peer's URL and returns it in normalised form. The empty string marks a peer that is
+ * never dialed, and is returned unchanged.
  */
 export function checkUrl(text: string, tls: boolean): string {
   if (text === '') return ''

@@ -5,19 +5,24 @@ import { WebSocket } from 'ws'
 
 /**
  * The default fragment size, and also the number of bytes sent between two pings. Sending this many
- * bytes takes 9 s at 230 kbit/s, the slowest supported link between hosts.
+ * bytes takes 9 s at 230 kbit/s, the slowest supported link between hosts. By default, a host waits
+ * about that long before it closes a silent connection.
  */
 const PIECE_BYTES = 262_144
 /**
  * Maximum number of fragments in a sent message. Very large messages use larger fragments to stay
- * within it, because the first build of release 0.0.0 refuses more than 64 fragments.
+ * within this limit. A peer that runs the first build of release 0.0.0 refuses a message with more
+ * than 64 fragments.
  */
 const PIECES_MAX = 60
 
 /** A message's last fragment is passed to `ws` as a Buffer if it is shorter than this. */
 const SHORT_BYTES = 4_096
 
-/** Target size of a WebSocket message that batches several application frames. */
+/**
+ * Target size of a WebSocket message that batches several frames. In this file, a frame is a unit
+ * of application data, not a WebSocket frame.
+ */
 export const MESSAGE_BYTES = 131_072
 /**
  * Allowance for the bytes that a message needs besides its frame: the type byte, the length prefix
@@ -59,9 +64,9 @@ export class PacedSender {
       this.#count(piece)
     }
     const rest = at === 0 ? message : message.subarray(at)
-    // When `ws` masks a Buffer, it copies the header and the payload into one buffer, which saves a
-    // write for a short message. This has no effect with an all-zero mask, where `ws` skips
-    // masking.
+    // Pass a short fragment as a Buffer. When `ws` masks a Buffer, it copies the header and the
+    // payload into one buffer, and so needs one socket write instead of two. There is no such
+    // saving with an all-zero mask, because `ws` then skips masking.
     const last =
       rest.length < SHORT_BYTES ? Buffer.from(rest.buffer, rest.byteOffset, rest.length) : rest
     this.#ws.send(last, LAST, onWritten)

@@ -1,5 +1,5 @@
-// Builds the messages that explain why a host has no connection to a peer. They appear in health
-// reports, timeout errors and the log.
+// Builds the messages that explain why a host has no connection to a peer. These messages appear in
+// health reports, timeout errors and the log.
 import type { NodeId } from '@quorate/core'
 import { printable } from './wire.ts'
 
@@ -11,7 +11,10 @@ export function shownUrl(url: string): string {
   return printable(`${protocol}//${host}${pathname === '/' ? '' : pathname}`)
 }
 
-/** Describes a failed dial. `reason` is the error message from the operating system or `ws`. */
+/**
+ * Describes a failed dial. `reason` is the error message from the operating system or the `ws`
+ * library.
+ */
 export function dialFailure(host: NodeId, peer: NodeId, url: string, reason: string): string {
   return `${host} cannot reach ${peer} at ${shownUrl(url)}: ${explained(printable(reason))}`
 }
@@ -26,14 +29,14 @@ function explained(reason: string): string {
 }
 
 /**
- * Returns a hint if the host appears to be part of a multi-machine cluster but listens only on a
- * loopback address. Such a setup can work behind a proxy, so callers show the hint only when a peer
- * is not connected.
+ * Returns advice for the operator if the host listens only on a loopback address, although its
+ * cluster appears to span several machines. Such a setup can work behind a proxy, so callers show
+ * the advice only when a peer is not connected.
  *
  * @param bound - the address that the host listens on
- * @param own - the host's own URL in `peers`, if it has one. If this URL is not a loopback address,
- *   the cluster is assumed to span several machines.
- * @param peerUrl - the peer's URL, which is tested instead if `own` is `undefined`
+ * @param own - the host's own URL in the `peers` option, if it is listed there. If this URL is not
+ *   a loopback address, the cluster is assumed to span several machines.
+ * @param peerUrl - the peer's URL. If `own` is `undefined`, this URL is tested in its place.
  */
 export function loopbackHint(
   host: NodeId,

@@ -1,7 +1,7 @@
 // Responds to pings, replacing the automatic pongs of the `ws` library. With automatic pongs, `ws`
 // closes a connection once 60 pongs are waiting to be written. A healthy connection can reach that
-// limit: the remote side sends a ping every 256 KiB, and the pongs may be queued behind a large
-// outgoing message or on a slow link.
+// limit: the remote side sends a ping after every 256 KiB of data, and the pongs may be queued
+// behind a large outgoing message or on a slow link.
 import { WebSocket } from 'ws'
 
 /** Maximum number of pongs waiting to be written to a socket. */

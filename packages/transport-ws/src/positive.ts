@@ -1,5 +1,5 @@
-// Validates options that must be positive numbers. The browser dialer imports this file too, so it
-// must not depend on Node modules.
+// Validates options that must be positive numbers. The browser dialer imports this file too, so
+// this file must not depend on Node modules.
 import { QuorateError } from '@quorate/core'
 
 export function positive(name: string, value: number | undefined, otherwise: number): number {

@@ -8,8 +8,9 @@ const HEADER = 'quorate-expired'
 const REASON = 'credential-expired'
 
 /**
- * Returns the HTTP header line to send if `authenticate` threw because credentials have expired.
- * Returns `undefined` for any other error, whose message must not be revealed to the client.
+ * Takes an error that the listener's `authenticate` function has thrown. If the error says that the
+ * credentials have expired, returns the HTTP header line to send. Returns `undefined` for any other
+ * error, because the messages of other errors must not be revealed to the client.
  */
 export function expiryHeader(error: unknown): string | undefined {
   if (!isQuorateError(error, 'UNAUTHORIZED') || error.details['reason'] !== REASON) return undefined

@@ -1,7 +1,7 @@
-// Lets two hosts prove that they know a shared secret without sending it. A proof is an
-// HMAC-SHA-256 over both hellos, the messages that open the handshake, so it cannot be replayed on
-// another connection. The dialing host and the accepting host include different labels in the HMAC,
-// so a proof cannot be sent back to the host that made it.
+// Lets two hosts prove that they know a shared secret without sending it. Each host opens the
+// handshake with a message called a hello. A proof is an HMAC-SHA-256 over both hellos, so it
+// cannot be replayed on another connection. The dialing host and the accepting host include
+// different labels in the HMAC, so an attacker cannot pass off a host's own proof as the reply.
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto'
 import { QuorateError } from '@quorate/core'
 import { KEY_NAME_BYTES, KEYS_MAX, PROOF_BYTES } from './wire.ts'
@@ -17,7 +17,9 @@ export interface SharedKey {
   readonly bytes: Uint8Array
 }
 
-/** Validates and copies a host's secrets. Keeps their order, which is the order of preference. */
+/**
+ * Validates and copies a host's secrets. Keeps their order, because earlier secrets are preferred.
+ */
 export function sharedKeys(
   secret: string | Uint8Array | readonly (string | Uint8Array)[] | undefined,
 ): readonly SharedKey[] {
@@ -34,7 +36,7 @@ export function sharedKeys(
       throw new QuorateError('INVALID_OPTIONS', 'a secret is a string or bytes, not a number')
     }
     // Copy the bytes, because the caller may later overwrite its secret with zeros. Do not use
-    // `slice`, which returns a view if the secret is a Buffer.
+    // `slice`: it returns a view if the secret is a Buffer.
     const bytes = typeof each === 'string' ? new TextEncoder().encode(each) : new Uint8Array(each)
     if (bytes.length < SECRET_BYTES_MIN) {
       throw new QuorateError(
@@ -46,7 +48,7 @@ export function sharedKeys(
   })
 }
 
-/** Computes the proof with which the dialer or the acceptor shows that it knows `key`. */
+/** Computes the proof with which the dialing or the accepting host shows that it knows `key`. */
 export function proofOf(
   key: SharedKey,
   role: 'dialer' | 'acceptor',

@@ -1,10 +1,11 @@
-// The send queue of one connection. It has two lanes that share one size limit: `bulk` for
-// snapshots and `fast` for all other frames. A frame that does not fit is refused immediately. An
-// accepted frame is lost only if the connection is lost.
+// The send queue of one connection. It holds frames, which are the byte arrays passed to `send`.
+// The queue has two lanes that share one size limit: `bulk` for snapshots and `fast` for all other
+// frames. A frame that does not fit is refused immediately. An accepted frame is lost only if the
+// connection is lost.
 import type { Lane } from '@quorate/core'
 import { BATCH_FRAMES_MAX, framedBytes, writeFrame } from './batch.ts'
 
-/** Memory overhead charged for each queued frame, in bytes. */
+/** The estimated memory that each queued frame uses in addition to its payload, in bytes. */
 const FRAME_COST = 64
 
 /** A first-in, first-out queue of frames. Removing the first frame takes amortised O(1) time. */
@@ -55,7 +56,7 @@ export class SendQueue {
 
   /**
    * @param allocate - allocates the buffer for a message. The buffer is overwritten completely, so
-   *   a custom allocator can save time by not filling it with zeros.
+   *   a custom allocator need not fill it with zeros.
    * @param lowBytes - while the queue holds at most this many bytes, it accepts a frame even if the
    *   total then exceeds `bytesMax`
    */
@@ -76,9 +77,9 @@ export class SendQueue {
   }
 
   /**
-   * Adds a frame, or returns false if the queue is full. Bulk frames may fill only half of the
-   * queue, which leaves space for the fast lane. Each frame is charged `FRAME_COST` extra bytes, so
-   * that even empty frames cannot accumulate without limit.
+   * Adds a frame, or returns false if the queue is full. Bulk frames are limited to half of the
+   * queue, so that space remains for the fast lane. Each frame counts as `FRAME_COST` bytes more
+   * than its length, so that even empty frames cannot accumulate without limit.
    */
   offer(frame: Uint8Array, lane: Lane): boolean {
     const held = this.heldBytes
@@ -101,8 +102,8 @@ export class SendQueue {
    * Removes frames from a lane and encodes them as one message. The lane must not be empty.
    *
    * From the bulk lane, takes one frame. From the fast lane, takes as many frames as fit in
-   * `bytesTarget`, but at least one. The message has `before` bytes at the start and `after` bytes
-   * at the end for the caller to fill in.
+   * `bytesTarget`, but at least one. `before` and `after` are the numbers of bytes to reserve at
+   * the start and the end of the message. The caller fills them in.
    */
   take(lane: Lane, bytesTarget: number, before: number, after: number): Uint8Array<ArrayBuffer> {
     const fifo = lane === 'fast' ? this.#fast : this.#bulk

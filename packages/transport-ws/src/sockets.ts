@@ -24,8 +24,8 @@ export class Sockets {
   }
 
   /**
-   * Closes all sockets and waits until they have closed. Destroys any sockets that are still open
-   * after `GOODBYE_MS`, or when `signal` is aborted.
+   * Closes all sockets and waits until they have closed. As soon as `GOODBYE_MS` has passed or
+   * `signal` is aborted, it destroys the sockets that are still open.
    */
   async drain(clock: Clock, code: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#open.size === 0) return

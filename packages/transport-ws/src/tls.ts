@@ -33,8 +33,8 @@ export function speaksFor(
   try {
     if (identify !== undefined) return identify(certificate) === host
   } catch {
-    // Refuse the certificate if `identify` throws. The remote side chooses the certificate, and
-    // must not be able to crash this process with one that `identify` cannot handle.
+    // Refuse the certificate if `identify` throws. Otherwise the remote side could crash this
+    // process by presenting a certificate that `identify` cannot handle.
     return false
   }
   const names = alternativeNames(certificate)
@@ -94,8 +94,8 @@ function notTheirs(
 
 function alternativeNames(certificate: PeerCertificate): readonly string[] {
   const text = certificate.subjectaltname ?? ''
-  // Node puts a name in quotes if it contains special characters, such as a comma. Splitting the
-  // list could then turn part of that name into a forged entry. A valid host ID never needs quotes,
-  // so ignore the whole list if it contains any.
+  // Node lists the names with commas between them, and quotes any name that contains a special
+  // character, such as a comma. Splitting at the commas could turn part of a quoted name into a
+  // forged entry. A valid host ID never needs quotes, so ignore a list that contains a quote.
   return text.includes('"') ? [] : text.split(', ')
 }

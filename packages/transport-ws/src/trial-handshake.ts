@@ -7,7 +7,7 @@ import { connect, createSecureContext, TLSSocket, type SecureContextOptions } fr
 export interface Trial {
   /** The certificate's expiry date, as OpenSSL prints it. */
   readonly validTo: string
-  /** Whether the host's own CAs accept the certificate. */
+  /** Whether the certificate authorities in the tested TLS options accept the certificate. */
   readonly isTrusted: boolean
 }
 

@@ -1,4 +1,5 @@
-// Validates certificates and keys before a listener or a dial depends on them.
+// Validates TLS certificates and keys before they are used to accept or open connections. The
+// checks run at startup, and when the transport's `reload` method replaces the certificates.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { QuorateError, systemClock } from '@quorate/core'
@@ -44,10 +45,12 @@ export function checkComplete(first: SecureContextOptions, next: SecureContextOp
 
 /**
  * Checks that the `next` certificates can replace the `current` certificates, by running an
- * in-memory TLS handshake with each set. A problem is ignored if `current` already has it.
+ * in-memory TLS handshake with each set. A problem of `next` is ignored if `current` has the same
+ * problem.
  *
- * @param hasOwnPort - whether the transport listens on a port of its own. If it does not, its
- *   certificate may never be used, for example if it only dials a proxy that requests none.
+ * @param hasOwnPort - whether the transport listens on a port of its own. Without such a port, the
+ *   certificate might never be needed. For example, the transport might only dial a proxy that
+ *   requests no certificate.
  * @returns a warning if the certificate is missing or expired and `hasOwnPort` is false
  * @throws QuorateError `INVALID_OPTIONS` if new connections would fail with `next`
  */
@@ -83,8 +86,9 @@ function hasIncompleteCa({ ca }: SecureContextOptions): boolean {
 }
 
 /**
- * Runs a trial handshake with the current certificates, and returns `undefined` if it fails. The
- * certificates may even be unreadable, because `reload` can run before `start` has checked them.
+ * Runs a trial handshake with the current certificates, and returns `undefined` if it fails or
+ * throws. It can throw because the transport's `reload` method may be called before its `start`
+ * method has checked that the certificates are readable.
  */
 function trialOfCurrent(current: SecureContextOptions): Trial | undefined {
   try {
@@ -119,8 +123,9 @@ export function checkKey(options: SecureContextOptions): void {
 
 /**
  * Like {@link checkKey}, but used when the transport starts. A mismatch is an error only if the
- * transport listens on a port of its own. Without such a port, the key may never be used: an HTTP
- * server supplied by the caller has its own key, and a dialed proxy may not request a certificate.
+ * transport listens on a port of its own. Without such a port, the key might never be needed: an
+ * HTTP server supplied by the caller has its own key, and a dialed proxy might not request a
+ * certificate.
  *
  * @returns a warning if no key matches a certificate and `hasOwnPort` is false
  */
@@ -151,12 +156,12 @@ function lacksItsKey({ cert, key, passphrase, pfx }: SecureContextOptions): bool
       return certificates.some((certificate) => certificate.checkPrivateKey(privateKey))
     })
   } catch {
-    // `checkUsable` reports unreadable certificates and keys.
+    // Ignore unreadable certificates and keys here, because `checkUsable` reports them.
     return false
   }
 }
 
-/** Whether the option holds at least one PEM file, and none is empty or truncated. */
+/** Whether a `ca`, `cert` or `key` option has at least one PEM file, and no file is incomplete. */
 function isComplete(part: SecureContextOptions['key']): boolean {
   const texts = [part ?? []]
     .flat()

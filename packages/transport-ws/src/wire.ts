@@ -1,6 +1,6 @@
-// Encodes and decodes the messages of the peer protocol. Each protocol message is one WebSocket
-// message. The decoder checks every length before it allocates memory, and throws MALFORMED for any
-// input that the encoders cannot produce.
+// Encodes and decodes the messages that hosts exchange with each other. Each protocol message is
+// one WebSocket message. The decoder checks every length before it allocates memory, and throws
+// MALFORMED for any input that the encoders cannot produce.
 import { ByteReader, ByteWriter, isId, QuorateError, type ErrorCode } from '@quorate/core'
 
 /** Version of this protocol. Hosts with a different version are refused. */
@@ -10,33 +10,41 @@ export const NONCE_BYTES = 32
 export const INSTANCE_BYTES = 8
 export const KEY_NAME_BYTES = 8
 export const PROOF_BYTES = 32
-/** Maximum number of secrets that a host may hold at a time. */
+/**
+ * Maximum number of shared secrets that a host may hold at a time. Hosts use these secrets to
+ * authenticate each other.
+ */
 export const KEYS_MAX = 4
 /** Maximum size of a handshake message. */
 export const HANDSHAKE_BYTES_MAX = 1_024
 const REASON_BYTES_MAX = 256
 const MAGIC = 0x45545251 // "QRTE", little-endian
 
-/** First byte of each message. */
+/** The kinds of messages. The first byte of each message is its kind. */
 export const kind = {
   hello: 1,
   proof: 2,
   accept: 3,
   refuse: 4,
-  /** A batch of frames from the fast lane, which carries consensus messages and calls. */
+  /**
+   * A batch of frames (payloads passed to the transport's `send`) from the fast lane. That lane
+   * carries consensus messages and calls.
+   */
   fast: 16,
-  /** One frame from the bulk lane, which carries snapshots. The receiver must acknowledge it. */
+  /**
+   * One frame from the bulk lane, which carries snapshots. The receiver must acknowledge the frame.
+   */
   bulk: 17,
-  /** Acknowledges a bulk frame, which allows the peer to send the next bulk frame. */
+  /** Acknowledges a bulk frame. The peer may then send its next bulk frame. */
   bulkArrived: 18,
 } as const
 
-/** Added to the kind byte of a message that ends with an authentication tag. */
+/** Added to the first byte of a message if the message ends with an authentication tag. */
 export const SEALED = 64
 
 /**
  * The first handshake message of each side. The dialer (the host that opened the connection) sends
- * its hello first, and the acceptor responds with its own hello.
+ * its hello first, and the acceptor (the other host) responds with its own hello.
  */
 export interface Hello {
   readonly cluster: string
@@ -60,8 +68,8 @@ export interface Hello {
    */
   readonly keys: readonly Uint8Array[]
   /**
-   * The acceptor's proof that it knows the chosen secret. Empty in the dialer's hello, and if no
-   * secret is used.
+   * The acceptor's proof that it knows the chosen secret. It is always empty in the dialer's hello.
+   * It is also empty if the hosts use no secret.
    */
   readonly proof: Uint8Array
 }
@@ -209,7 +217,8 @@ function proofOf(reader: ByteReader): Uint8Array {
  * printable ASCII.
  */
 export function printable(text: string): string {
-  // Other characters could forge a log line, move a terminal's cursor or reverse the text.
+  // Unescaped, such characters could forge a log line, move a terminal's cursor or reverse the
+  // text.
   return shortened(text).replace(
     /[^\x20-\x7e]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -1,5 +1,5 @@
-// Tests user callbacks that throw, return a value of the wrong type, or close the transport or
-// listener that called them.
+// Tests application callbacks that throw, return a value of the wrong type, or close the transport
+// or listener that called them.
 import type { PeerCertificate } from 'node:tls'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, onTestFinished, test } from 'vitest'

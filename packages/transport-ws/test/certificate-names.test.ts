@@ -30,7 +30,7 @@ test('a host dials with the most recently reloaded certificate', async () => {
   const b = await host('b', { tls: await tlsOf('another') })
   b.transport.reload({ tls: await tlsOf('b') })
   b.transport.setPeer('a', a.url)
-  // Wait for either success or refusal, so that a failing test does not hang.
+  // Also stop waiting if the handshake fails, so that the test fails instead of hanging.
   await Promise.race([
     b.inbox.until('a reachable'),
     b.log.until((lines) => lines.some((line) => line.includes('handshake failed'))),

@@ -1,5 +1,9 @@
 // Tests how a host treats a connected peer that sends malformed messages, goes silent or floods the
 // host. The host must disconnect or slow down that peer without affecting other peers.
+//
+// A "frame" is one payload passed to the transport's `send`, and a WebSocket message carries one or
+// more frames. (The helper `frame`, however, builds a raw WebSocket frame.) "Fast" frames are sent
+// in batches. "Bulk" frames are sent one at a time, and the receiver must confirm each of them.
 import { resolveLimits } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, describe, expect, test, vi } from 'vitest'
@@ -96,7 +100,7 @@ describe('a host closes the connection of a peer that sends', () => {
   })
 })
 
-test('a silent peer is disconnected after exactly three failed liveness checks', async () => {
+test('a silent peer is disconnected after exactly three consecutive checks find that it has sent nothing', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '' } }, { clock })
   const b = await peer(a, 'b')
@@ -138,7 +142,8 @@ test('a peer that stops reading is disconnected and does not delay frames to oth
   expect(queuedBytes).toBeLessThan(64_000_000)
   for (let check = 0; check < 4; check++) {
     clock.advance(3_000)
-    // Wait for a frame from `c`, to give its pong time to arrive before the next liveness check.
+    // The host pings its peers to check that they are alive. Wait for a frame from `c`, so that c's
+    // pong has time to arrive before the next check.
     c.transport.send('a', bytes(`alive ${check}`))
     await a.inbox.until(`c:alive ${check}`)
   }
@@ -168,7 +173,7 @@ test('a peer that floods a host does not block frames between that host and othe
     await c!.inbox.until(`a:pong ${round}`)
   }
   flooding = false
-  // The flooding host offered more than it could send, so its own send queue dropped frames.
+  // Peer `b` produced frames faster than it could send them, so its own send queue dropped frames.
   expect(refused).toBeGreaterThan(0)
 })
 
@@ -220,7 +225,7 @@ test('a single connection between two hosts carries frames in both directions', 
   expect(news).toEqual(['b reachable', 'a reachable'])
 })
 
-test('a handler that closes the transport receives no further frames of the same message', async () => {
+test('a frame handler that closes the transport does not receive the remaining frames of the current message', async () => {
   const a = webSockets({ listen: 0, peers: { b: '' } })
   const heard: string[] = []
   let closing: Promise<void> | undefined
@@ -246,8 +251,9 @@ test('a second connection from a connected peer is refused and triggers a ping o
   const a = await host('a', { peers: { b: b.url } }, { clock })
   clock.advance(0)
   await a.inbox.until('b reachable')
-  // Take the instance ID of `b` from its hello, which is the second handshake message. Reusing this
-  // ID makes the second connection appear to come from the same process.
+  // Each process has a random instance ID, and sends it in its hello message. The hello of `b` is
+  // the second message of the handshake. Reuse the ID from that hello, so that the second
+  // connection appears to come from the same process.
   const { hello } = decodeHandshake(hellos.mock.calls[1]![0]) as { hello: Hello }
   hellos.mockRestore()
   const doubts = vi.spyOn(Channel.prototype, 'doubt')

@@ -14,7 +14,7 @@ const platform = globalThis as { WebSocket?: unknown }
 const before = platform.WebSocket
 
 beforeAll(async () => {
-  // Node 20 has no global WebSocket, so use the class from `ws`, which has the same interface.
+  // Node 20 has no global WebSocket, so use the compatible class from the `ws` library.
   platform.WebSocket = WebSocket
   listener = webSocketListener({ port: 0 })
   await listener.start(context('a'), (connection) => {
@@ -33,8 +33,9 @@ afterAll(async () => {
 })
 
 /**
- * Makes the named global functions throw when they are called as methods of another object, as they
- * do in browsers. Returns a function that restores the originals.
+ * In browsers, these global functions throw when they are called as methods of another object. This
+ * helper makes the named functions behave that way, and returns a function that restores the
+ * originals.
  */
 function asInBrowser(...names: ('queueMicrotask' | 'setTimeout' | 'clearTimeout')[]): () => void {
   const kept = names.map((name) => [name, globalThis[name]] as const)
@@ -107,7 +108,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     expect(connection.send(bytes('late'))).toBe('dropped')
     await server.until('closed: done')
     await client.until('closed: done')
-    // Connect another client to give the first client's close handshake time to complete.
+    // Connect another client, so that the first client has time to complete its closing handshake.
     const next = new Caller()
     const visit = await dialer().dial(address, next)
     await next.until('welcome')
@@ -121,7 +122,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     ])
   })
 
-  test('timer and microtask functions are not called as methods, which browsers reject', async () => {
+  test('timer and microtask functions are not called as methods, because browsers reject such calls', async () => {
     const client = new Caller()
     const restore = asInBrowser('queueMicrotask', 'setTimeout', 'clearTimeout')
     try {

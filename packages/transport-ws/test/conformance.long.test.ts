@@ -1,4 +1,5 @@
-// Runs the transport conformance suite over real sockets, with and without a secret.
+// Runs the transport conformance suite over real sockets, with and without a shared secret that
+// authenticates the hosts.
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import {

@@ -8,8 +8,8 @@ import { raw, upgradeRequest } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
 /**
- * Requests an upgrade. Returns the socket if the server responded, or `undefined` if the server
- * closed it.
+ * Connects and requests a WebSocket upgrade. Returns the socket if the server responded, or
+ * `undefined` if the server closed the socket without a response.
  */
 async function admitted(port: number): Promise<Socket | undefined> {
   const { socket, closed, received } = await raw(port)
@@ -107,7 +107,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
   },
 )
 
-test('when too many sockets above the connection limit are waiting to authenticate, the oldest is closed', async () => {
+test('sockets beyond the connection limit may wait to authenticate, but the oldest is closed when too many are waiting', async () => {
   const listener = webSocketListener({ port: 0, connectionsMax: 1, authenticate: () => undefined })
   await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => new Caller())
   try {

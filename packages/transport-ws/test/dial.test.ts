@@ -1,4 +1,5 @@
-// Tests how dial timeouts and DNS lookups interact, for both peers and clients.
+// Tests how DNS lookups interact with the timeout of a dial (an attempt to open a connection). It
+// covers hosts that dial their peers, and clients that dial a host.
 import dns from 'node:dns'
 import { once } from 'node:events'
 import net, { createServer, type AddressInfo } from 'node:net'
@@ -108,8 +109,9 @@ test('a dial continues when setPeer sets the same address again', async () => {
 })
 
 /**
- * Records the per-address connect timeout that each new socket is given. Tests cannot trigger this
- * timeout, because Node's timer does not use the manual clock.
+ * Records the `autoSelectFamilyAttemptTimeout` of each new socket. This is how long Node tries one
+ * IP address of a name before it tries the next. Tests can only inspect the value, because Node's
+ * timer does not use the manual clock.
  */
 function addressLimits(): () => (number | undefined)[] {
   const connect = vi.spyOn(net, 'connect')

@@ -1,4 +1,6 @@
-// Tests which process keeps the connection when two processes claim the same host ID.
+// Tests which process keeps the connection when two processes claim the same host ID. A hello is
+// the handshake message that identifies a process and its disk. A dial gets `CONFLICT` while the
+// connected process may still be running, and `UNAUTHORIZED` once it is known to be running.
 import type { QuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
@@ -11,8 +13,9 @@ function hello(run: number, store: string): Hello {
 }
 
 /**
- * Simulates `dialer` dialing at each of `timesMs` while a process on `disk-1` is connected with the
- * same host ID. Returns `'accepted'` or the error code for each dial.
+ * Simulates a process that dials with the hello `dialer` at each of the times in `timesMs`. Process
+ * 1 on `disk-1` is already connected with the same host ID, and responds to pings if `isResponding`
+ * is true. Returns `'accepted'` or the error code for each dial.
  */
 function verdicts(dialer: Hello, isResponding: boolean, timesMs: readonly number[]): string[] {
   const clock = new ManualClock(setImmediate)
@@ -48,7 +51,7 @@ test.each(['disk-1', 'disk-2'])(
   },
 )
 
-test('a process that restarted on the same disk replaces its half-open connection after one second', () => {
+test('a process that restarted on the same disk replaces the old connection after that connection has been silent for one second', () => {
   expect(verdicts(hello(2, 'disk-1'), false, [0, 999, 1_000])).toEqual([
     'CONFLICT',
     'CONFLICT',
@@ -56,7 +59,7 @@ test('a process that restarted on the same disk replaces its half-open connectio
   ])
 })
 
-test('after being refused as a duplicate, a process rejects handshakes with a restarted peer until the refusal expires', () => {
+test('after a peer refuses a process as a duplicate, the process temporarily rejects handshakes with a restarted instance of that peer', () => {
   const clock = new ManualClock(setImmediate)
   const duplicates = new Duplicates(clock, 1_000)
   const [refusing, restarted] = [hello(1, 'disk-1'), hello(2, 'disk-1')]

@@ -1,6 +1,9 @@
-// Fuzzes every decoder with corrupted input. A decoder must return what was encoded or throw a
-// typed error, in bounded time and memory. QUORATE_FUZZ_INPUTS sets the number of inputs, and
-// QUORATE_SEED reproduces a run.
+// Fuzzes every decoder of the transport with corrupted input. A decoder must either return what was
+// encoded or throw a `QuorateError`, in bounded time and memory. QUORATE_FUZZ_INPUTS sets the
+// number of inputs, and QUORATE_SEED reproduces a run.
+//
+// The corpus is the file `testdata/corpus.txt`, which lists fixed inputs with their expected
+// results.
 import { readFileSync } from 'node:fs'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -31,7 +34,10 @@ function batch(bytes: Uint8Array): Outcome {
   return 'ok'
 }
 
-/** Decodes a handshake message. An accepted hello or proof must re-encode to the same bytes. */
+/**
+ * Decodes a handshake message. If it is accepted as a `hello` or `proof` message, it must re-encode
+ * to the same bytes.
+ */
 function handshake(bytes: Uint8Array): Outcome {
   const message = typed(() => decodeHandshake(bytes))
   if (message === undefined) return 'refused'
@@ -51,7 +57,10 @@ function handshake(bytes: Uint8Array): Outcome {
 
 const keys = sharedKeys('a secret of thirty-two characters')
 
-/** Feeds two messages to an acceptor, which must neither throw nor accept the peer. */
+/**
+ * Feeds two messages to the listening side of a handshake. That side must neither throw nor admit
+ * the sender.
+ */
 function side(first: Uint8Array, second: Uint8Array): Outcome {
   const identity = { context: context('b'), instance: drawInstance(), keys: () => keys }
   const acceptor = new Handshake(identity, undefined, { checkPeer() {}, admit() {} })
@@ -61,8 +70,8 @@ function side(first: Uint8Array, second: Uint8Array): Outcome {
 }
 
 /**
- * Feeds a message to a client connection, which either delivers the frames or returns a reason to
- * close.
+ * Feeds a message to a client connection. The connection must either deliver the message's frames,
+ * or return a reason for closing.
  */
 function connection(bytes: Uint8Array): Outcome {
   const socket = { bufferedAmount: 0, send() {}, close() {}, defer() {} }
@@ -111,7 +120,7 @@ const DECODERS: readonly (readonly [
   ['the handshake message decoder', (make) => make.damage(make.handshake()), handshake],
   ['a client connection', (make) => make.damage(make.batch()), connection],
   [
-    'the accepting side of a handshake',
+    'the listening side of a handshake',
     (make) => {
       const greeting = make.greeting((keys[0] as (typeof keys)[number]).name)
       return make.random.below(2) === 0 ? greeting : make.damage(greeting)
@@ -140,8 +149,8 @@ test.each(DECODERS)(
     }
     const grownBytes = memory() - heapBefore
     console.log(`${name}: ${INPUTS} inputs, ${outcomes.ok} accepted, ${outcomes.refused} refused`)
-    // Both outcomes must occur: a fuzzer whose inputs are always refused at the first byte finds
-    // nothing.
+    // Some inputs must be accepted and some refused. A fuzzer whose inputs are always refused at
+    // the first byte would find no bugs.
     expect(outcomes.ok).toBeGreaterThan(INPUTS / 100)
     expect(outcomes.refused).toBeGreaterThan(INPUTS / 4)
     expect(grownBytes).toBeLessThan(64 * 1_048_576)

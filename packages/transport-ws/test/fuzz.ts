@@ -1,9 +1,10 @@
-// Generates decoder inputs from a seed: well-formed messages, and corrupted versions of them.
+// Generates inputs for the transport's message decoders from a random seed. The inputs are
+// well-formed messages and corrupted versions of those messages.
 import { createRandom, type Random } from '@quorate/core'
 import { framedBytes, writeFrame } from '../src/batch.ts'
 import { encodeHello, encodeProof, encodeRefusal, kind, type Hello } from '../src/wire.ts'
 
-/** Boundary values that the fuzzer writes into messages as varints, such as lengths and counts. */
+/** Boundary values for numeric fields, such as lengths and counts. They are written as varints. */
 const EXTREMES = [
   0,
   1,
@@ -24,8 +25,8 @@ export interface Fuzzer {
   readonly random: Random
   handshake(): Uint8Array
   /**
-   * Returns a hello message from host `a` to host `b` of cluster `c`. The message offers the secret
-   * named `keyName`.
+   * Returns a hello message from host `a` to host `b` of cluster `c`. The message proposes to
+   * authenticate with the shared secret whose fingerprint is `keyName`.
    */
   greeting(keyName: Uint8Array): Uint8Array
   batch(): Uint8Array

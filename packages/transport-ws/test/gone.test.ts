@@ -47,7 +47,7 @@ test('a host reports a TLS peer as gone when the peer’s port closes', async ()
   expect(a.inbox.gone.lines).toEqual(['b'])
 })
 
-test('a running peer is not reported as gone when its connection is reset', async () => {
+test('a reset connection does not make a host report a running peer as gone', async () => {
   const b = await host('b', { peers: { a: '' } })
   const sockets: Socket[] = []
   const url = await listen((socket) => {

@@ -1,5 +1,7 @@
-// Tests the peer handshake without sockets: refusals, authentication with a shared secret, and
-// replay protection.
+// Tests the handshake between two hosts, without sockets: refusals, authentication with a shared
+// secret, and replay protection. The dialer is the host that opens the connection, and the acceptor
+// is the other host. Each sends a hello message that names it. If the hosts use a secret, each also
+// sends a proof that it knows the secret.
 import { isQuorateError, type TransportContext } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { drawInstance, Handshake, type HandshakeStep, type Judge } from '../src/handshake.ts'
@@ -158,9 +160,9 @@ describe('with a secret,', () => {
     expect(dialer.receive(sent[1]!).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('the dialer refuses an acceptor that names the right secret but sends an invalid proof', () => {
-    // The acceptor does not know the secret. It copies the secret's name from the dialer's hello
-    // message and sends a proof that is all zeros.
+  test('the dialer refuses an acceptor that sends the right secret fingerprint with an invalid proof', () => {
+    // The acceptor does not know the secret. It copies the secret's fingerprint from the dialer's
+    // hello message, and sends a proof that is all zeros.
     const mirror = side('b', {})
     const dialer = side('a', { ...both[0], expects: 'b' })
     const hello = dialer.start()
@@ -179,7 +181,7 @@ describe('with a secret,', () => {
     expect(acceptor.receive(encodeProof(proven.proof)).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('an authenticated message is rejected if it is reordered, replayed, reflected or sent on another connection', () => {
+  test('an authenticated message is rejected if it is reordered, replayed, returned to its sender or sent on another connection', () => {
     const { dialer, acceptor } = run(...pair(...both))
     const sealed = (fill: number): Uint8Array => {
       const message = new Uint8Array(20 + TAG_BYTES).fill(fill)
@@ -189,8 +191,8 @@ describe('with a secret,', () => {
     const [first, second, third] = [sealed(1), sealed(2), sealed(3)]
     const check = (message: Uint8Array): boolean => acceptor!.peer!.seals!.receive.check(message)
     expect(check(first)).toBe(true)
-    // A failed verification would close a real connection, so the cases below run a new handshake
-    // when they need a clean state.
+    // A real connection closes after a failed check, so a receiver need not work afterwards. The
+    // cases below therefore run a new handshake whenever they need an unused receiver.
     expect(check(third)).toBe(false)
     const fresh = run(...pair(...both))
     expect(fresh.acceptor!.peer!.seals!.receive.check(first)).toBe(false)

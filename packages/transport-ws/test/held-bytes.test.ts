@@ -6,7 +6,7 @@ import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
-test('pings after a fragmented message do not count towards waitingBytesMax', async () => {
+test('pings that follow a fragmented message do not count towards the memory limit waitingBytesMax', async () => {
   const caller = new Caller()
   const listener = webSocketListener({ port: 0, waitingBytesMax: 10_000 })
   await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => caller)

@@ -1,9 +1,12 @@
 // Tests peer identity over real sockets: wiped disks, stale disk copies, duplicate processes and
 // replayed messages.
 //
-// A host remembers each peer's storage ID (`store`) and start counter (`epoch`). It refuses a peer
-// that reconnects with different storage, unless the peer sets `rejoin`. Calling `setPeer` makes
-// the host forget the storage of a peer that has no live connection.
+// A host remembers each peer's storage ID (the option `store`) and how often the peer has started
+// (the option `epoch`). The host refuses a peer that reconnects with different storage, unless the
+// peer sets `rejoin` to declare that it has lost its disk. Calling `setPeer` makes the host forget
+// the storage of a peer that has no live connection. A connection is "dead" if the peer no longer
+// responds on it, although the host still considers it open. A "dead process" is a peer process
+// that has ended without the host noticing yet. To "dial" a peer is to open a connection to it.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import type { TransportContext } from '@quorate/core'
@@ -40,14 +43,14 @@ test('a peer that reconnects with different storage is refused until setPeer is 
 
 test.each([
   [
-    'reported to onUnknownPeer if it names a shared store',
+    'reported to onUnknownPeer if it names a replicated store in which both hosts have taken part',
     'the secret of this cluster',
     ['kv'],
     /no peer/,
     ['b: kv'],
   ],
   [
-    'not reported to onUnknownPeer if it names no shared store',
+    'not reported to onUnknownPeer if it names no replicated store in which both hosts have taken part',
     'the secret of this cluster',
     [],
     /no peer/,
@@ -114,7 +117,7 @@ test('a rejoining host is accepted with new storage, but not with an older copy 
   expect(older.inbox.lines).toEqual([])
 })
 
-test('a new process with the same epoch as an earlier process is refused as running on a disk copy', async () => {
+test('a new process with the same epoch as an earlier process is refused, because it must be running on a copy of the disk', async () => {
   const a = await host('a', { peers: { b: '' } })
   const start = (): Promise<TestHost> =>
     host('b', { peers: { a: a.url }, ...quick }, { store: 'disk', epoch: 5 })
@@ -126,7 +129,7 @@ test('a new process with the same epoch as an earlier process is refused as runn
   expect(copy.inbox.lines).toEqual([])
 })
 
-test('only one of two processes with the same ID is connected at a time', async () => {
+test('only one of two processes with the same host ID is connected at a time', async () => {
   const a = await host('a', { peers: { b: '' } })
   const first = await host('b', { peers: { a: a.url }, ...quick })
   await first.inbox.until('a reachable')
@@ -137,15 +140,16 @@ test('only one of two processes with the same ID is connected at a time', async 
   await second.inbox.until('a reachable')
   await a.inbox.until((lines) => count(lines, 'b reachable') >= 2)
   const news = a.inbox.lines.filter((line) => line.includes('reachable'))
-  // The events alternate, so there were never two connections at once.
+  // The events `reachable` and `unreachable` alternate, so there were never two connections at
+  // once.
   expect(news.every((line, at) => line === (at % 2 === 0 ? 'b reachable' : 'b unreachable'))).toBe(
     true,
   )
 })
 
 /**
- * Starts a handshake with host `a` as peer `b`, and stops before b's last message. `end` sends that
- * message and waits for the response.
+ * Acts as peer `b` and starts a handshake with host `a`, but holds back b's last message. The
+ * returned `end` sends that message and waits for the response.
  */
 async function begin(
   a: TestHost,
@@ -184,7 +188,7 @@ test.each([
   ['different storage', { store: 'first', epoch: 7 }],
   ['different storage and rejoin set', { store: 'first', epoch: 7, rejoin: true }],
 ])(
-  'a late handshake from a peer’s earlier process with %s does not replace the current connection',
+  'a late handshake from a peer’s earlier process does not replace the connection to its newer process (the earlier process has %s)',
   async (_, earlier) => {
     const a = await patient()
     const late = await begin(a, earlier)
@@ -229,8 +233,8 @@ test('a pending handshake is unaffected when another peer is added and connects'
 })
 
 /**
- * Starts a host on a manual clock and lets it dial a fake peer `b` once. The handshake stops before
- * b's last message, which `end` sends.
+ * Starts a host on a manual clock, and lets it open one connection to a fake peer `b`. The fake
+ * peer holds back its last handshake message. The returned `end` sends that message.
  */
 async function dialing(
   id: string,
@@ -255,9 +259,9 @@ async function dialing(
   return { dialer, ws, end: () => answer(proof as Buffer) }
 }
 
-test('a late response from a peer’s earlier process does not replace the connection to its newer process', async () => {
-  // The dialer's name must sort after `b`. Otherwise the dialer would refuse incoming connections
-  // from b while its own handshake is in flight.
+test('in a handshake, a late response from a peer’s earlier process does not replace the connection to its newer process', async () => {
+  // The ID of the dialing host must sort after `b`. Otherwise that host would refuse incoming
+  // connections from `b` while its own handshake is in flight.
   const { dialer, ws, end } = await dialing('c', { store: 'first', epoch: 7, rejoin: true })
   await host('b', { peers: { c: dialer.url }, ...quick }, { store: 'second', epoch: 2 })
   await dialer.inbox.until('b reachable')
@@ -279,8 +283,8 @@ test('calling setPeer while dialing a dead process lets the peer reconnect with 
 const secret = 'a secret of thirty-two characters'
 
 /**
- * Connects to host `a` as a peer that knows the secret. `seal` builds a message with a valid
- * authentication tag, which the test can then send.
+ * Connects to host `a` as a peer that knows the secret. The returned `seal` builds a message with a
+ * valid authentication tag, but does not send the message.
  */
 async function byHand(
   a: TestHost,
@@ -390,7 +394,7 @@ test('an authenticated message that is sent twice is delivered once and closes t
   expect(count(a.inbox.lines, 'b:once')).toBe(1)
 })
 
-test('a removed member is disconnected and cannot reconnect', async () => {
+test('a peer that is removed with setPeer is disconnected and cannot reconnect', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await byHand(a, 'b')
   b.ws.send(b.seal('while a member'))

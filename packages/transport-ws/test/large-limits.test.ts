@@ -1,5 +1,5 @@
-// Tests frame size limits that do not fit in the 32-bit size limit of `ws`, and frames that are
-// larger than the send queue.
+// Tests values of `frameBytesMax` that do not fit in 32 bits, although the `ws` library stores its
+// own size limit in 32 bits. Also tests frames that are larger than the send queue.
 import { resolveLimits } from '@quorate/core'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
@@ -35,7 +35,7 @@ test('a client and a listener exchange frames when frameBytesMax is Number.MAX_S
 })
 
 test.each(['fast', 'bulk'] as const)(
-  'a frame on the %s lane that is larger than the send queue is sent even if a small frame is already queued',
+  'a frame that is larger than the send queue is sent even if a small frame is already queued (%s lane)',
   async (lane) => {
     const small = { limits: resolveLimits({ sendQueueBytesMax: 10_000 }) }
     const b = await host('b', { peers: { a: '' } }, small)

@@ -1,5 +1,5 @@
 // Tests the reconnect logic without sockets: when a host dials, how long it backs off, and which
-// connection it keeps when there are two.
+// connection it keeps when it has two connections to the same peer.
 import { createRandom } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
@@ -105,8 +105,8 @@ test('a short-lived connection does not reset the backoff', () => {
 })
 
 describe('with two connections to a peer,', () => {
-  // Returns whether `host` lets a connection dialed by `second` replace a connection dialed by
-  // `first`.
+  // Returns whether `host` lets a second connection replace the first one. `first` and `second` say
+  // who dialed each connection: 'us' is `host`, and 'them' is `peer`.
   const decide = (
     host: string,
     peer: string,
@@ -149,7 +149,7 @@ describe('with two connections to a peer,', () => {
     expect(news).toHaveLength(3)
   })
 
-  test('the host whose name sorts first refuses an incoming connection during its own handshake', () => {
+  test('the host whose name sorts first refuses an incoming connection during the handshake of its outgoing connection', () => {
     const { link } = rig('a', 'b')
     link.handshaking = true
     expect(link.admits('them', instance)).toBe(false)
@@ -220,7 +220,7 @@ describe('after repeated failed dials,', () => {
     ['a', 5_000, 100],
     ['c', 5_000, 400],
   ])(
-    'when host %s loses a connection to host b that lasted %i ms, it redials after %i ms',
+    'host %s loses its connection to host b after %i ms, and redials %i ms later',
     (host, lastedMs, expected) => {
       const { clock, link, nextWait } = tired(host, 'b')
       const each = channel('them')

@@ -1,5 +1,11 @@
 // Tests the periodic liveness checks against peers that never read, peers that read slowly, and
 // links so slow that one message takes longer than the liveness timeout.
+//
+// A connection is closed after three failed checks in a row. A check fails if nothing has arrived,
+// or if data waits in the send buffer and the peer shows no sign of reading. A pong is such a sign,
+// so a receiver also sends unsolicited pongs (pongs that answer no ping). A pong can be queued
+// behind the peer's own data. A check therefore tolerates a missing pong while much data arrives,
+// up to a limit on the bytes received.
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -56,7 +62,7 @@ test('a receiver sends unsolicited pongs, one at a time, even if its socket is f
   expect(receive()).toBe(2)
 })
 
-test('bytes received while the send buffer was empty do not shorten the wait for a pong', () => {
+test('bytes received while the send buffer was empty do not count toward the limit on bytes that may arrive without a pong', () => {
   const { socket, check } = watched()
   socket.bytesRead += 40_000_000
   check()
@@ -68,7 +74,7 @@ test('bytes received while the send buffer was empty do not shorten the wait for
 })
 
 test.each([16_777_216, 67_108_864])(
-  'a peer whose pongs are queued behind its data may send frameBytesMax (%i) plus about 16 MiB before it is disconnected',
+  'a peer whose pongs are queued behind its data is disconnected only after it has sent frameBytesMax (%i) plus about 16 MiB',
   (frameBytesMax) => {
     const { socket, check } = watched(frameBytesMax)
     Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
@@ -77,8 +83,8 @@ test.each([16_777_216, 67_108_864])(
     for (; check() === undefined && received < 1e9; received += 1_000_000) {
       socket.bytesRead += 1_000_000
     }
-    // A pong can be queued behind the largest frame and also behind the data in socket and proxy
-    // buffers, for which the check allows 16 MiB.
+    // A pong can be queued behind one frame of the maximum size, and also behind the data in socket
+    // and proxy buffers. The check allows 16 MiB for these buffers.
     expect(received).toBeGreaterThan(frameBytesMax + 16_000_000)
     expect(received).toBeLessThan(frameBytesMax + 30_000_000)
   },
@@ -86,8 +92,8 @@ test.each([16_777_216, 67_108_864])(
 
 /**
  * Starts a TCP proxy to `port` that can throttle one direction: `there` is towards the server, and
- * `back` is towards the client. While `slow` is set, data in that direction is forwarded only when
- * the test calls `carry`.
+ * `back` is towards the client. While `slow` is set on the returned object, data in the throttled
+ * direction is forwarded only when the test calls `carry`.
  */
 async function lineTo(port: number, direction: 'there' | 'back') {
   const waiting: Buffer[] = []
@@ -136,7 +142,8 @@ describe('over a 1 Mbit/s link, an 8 MB message', () => {
   afterEach(closeHosts)
 
   /**
-   * Forwards three seconds' worth of traffic per round, and returns whether the message arrived.
+   * Runs up to 60 rounds, and returns whether the message has arrived. Each round forwards three
+   * seconds' worth of traffic, and then advances the clock by three seconds.
    */
   const carried = async (
     line: Awaited<ReturnType<typeof lineTo>>,
@@ -223,7 +230,7 @@ describe('over a 230 kbit/s link, the connection to a host stays open', () => {
     return events
   }
 
-  test('when messages are just below the ping spacing of 256 KiB and the receiver sends no unsolicited pongs', async () => {
+  test('when messages are just below the ping spacing (a sender pings once per 256 KiB sent) and the receiver sends no unsolicited pongs', async () => {
     const frames = Array.from({ length: 8 }, () => new Uint8Array(250_000))
     expect(await eventsOf(frames, false)).toEqual(['b reachable'])
   })
@@ -237,13 +244,13 @@ describe.each(['there', 'back'] as const)(
   'while a large frame waits in a stalled proxy (direction: %s),',
   (slow) => {
     const large = new Uint8Array(16_000_000)
-    // A ping follows each of these frames. The resulting 70 pongs wait behind the large frame.
-    // By default, `ws` would close the connection once 60 pongs are pending.
+    // A ping follows each of these frames. The resulting 70 pongs wait behind the large frame. With
+    // its automatic pongs, the `ws` library would close the connection once 60 pongs are pending.
     const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
     const signal = AbortSignal.abort()
     afterEach(closeHosts)
 
-    test('the sending host keeps receiving frames, and the large frame eventually arrives', async () => {
+    test('the host that sent it keeps receiving frames, and the large frame eventually arrives', async () => {
       const clock = new ManualClock(setImmediate)
       const b = await host('b', { peers: { a: '' } }, { clock })
       const line = await lineTo(b.transport.port!, slow)
@@ -264,7 +271,7 @@ describe.each(['there', 'back'] as const)(
       await line.close()
     })
 
-    test('the sending end of a client connection keeps receiving frames, and the large frame eventually arrives', async () => {
+    test('the client or server that sent it keeps receiving frames, and the large frame eventually arrives', async () => {
       const clock = new ManualClock(setImmediate)
       const [server, client] = [new Caller(), new Caller()]
       const queueBytesMax = 32_000_000

@@ -23,7 +23,7 @@ function noticesAt({ inbox }: TestHost): Log {
 const rejection = ({ log }: TestHost): Promise<void> =>
   log.until((lines) => lines.some((line) => line.includes('a notice was rejected')))
 
-test('a notice is ignored if it is not signed with a shared secret, is replayed, or comes from an earlier process', async () => {
+test('a notice is ignored if it is not signed with a shared secret, is replayed, or was sent before its sender restarted', async () => {
   const secret = 'a secret of this cluster'
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await host('b', { secret: ['the next secret of this cluster', secret] })

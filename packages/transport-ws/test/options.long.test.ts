@@ -112,7 +112,7 @@ describe('option validation', () => {
   })
 
   test.each([false, null])(
-    'accepts %s for a server option, and opens a port instead',
+    'accepts %s for a server option, and opens a port of its own',
     async (none) => {
       const where = { port: 0, server: none as never }
       const { transport } = await host('a', { listen: where })
@@ -137,7 +137,7 @@ describe('option validation', () => {
     expect(() => webSockets().setPeer('a/b', '')).toThrow(refused)
   })
 
-  test('rejects a secret under 16 bytes, more than four secrets, and a reload that adds the first secret', () => {
+  test('rejects a secret under 16 bytes, more than four secrets, and a reload that adds a secret to a transport without one', () => {
     const secrets = ['1', '2', '3', '4', '5'].map((digit) => digit.repeat(16))
     const authenticated = (secret: WebSocketsOptions['secret']): boolean =>
       webSockets({ secret }).supports.authenticated
@@ -153,7 +153,7 @@ describe('option validation', () => {
     expect(() => webSockets().reload({ secret: secrets[0] })).toThrow(invalid)
   })
 
-  test('rejects a number as a secret, which a configuration parser may produce from digits', () => {
+  test('rejects a number as a secret, which is how a configuration parser may read an all-digit secret', () => {
     expect(() => webSockets({ secret: 123_456 as never })).toThrow(invalid)
   })
 })
@@ -201,7 +201,7 @@ describe.each(['transport', 'listener'] as const)('the network endpoint of a %s'
     [{ connectionsPerAddressMax: 2 }, true, 2],
     [{ connectionsMax: 3 }, false, 3],
   ])(
-    'with options %j (all clients from one address: %s) admits %i connections',
+    'with options %j (clients share one IP address: %s) admits %i connections',
     async (options, isOneAddress, expected) => {
       const server = createServer()
       const { log } = await open({ server }, options)
@@ -221,7 +221,7 @@ describe.each(['transport', 'listener'] as const)('the network endpoint of a %s'
     [undefined, 5_000],
     [700, 700],
   ])(
-    'with handshakeTimeoutMs %s closes a silent socket after %i ms',
+    'with handshakeTimeoutMs %s waits %i ms before it closes a socket that sends nothing',
     async (handshakeTimeoutMs, ms) => {
       const { part, clock, log } = await open({}, { handshakeTimeoutMs })
       const { closed } = await raw(part.port!)
@@ -231,7 +231,7 @@ describe.each(['transport', 'listener'] as const)('the network endpoint of a %s'
     },
   )
 
-  test('cannot be started twice, and releases its port on close even if a silent socket is connected', async () => {
+  test('cannot be started twice, and releases its port on close even if a connected socket has sent nothing', async () => {
     const { part, clock } = await open({})
     await expect(part.start(context('a'), new Inbox() as never)).rejects.toThrow(TypeError)
     const { closed } = await raw(part.port!)
@@ -251,8 +251,9 @@ describe('a transport', () => {
     const a = await host('a', { peers: { b: b.url }, checkIntervalMs }, { clock })
     clock.advance(0)
     await a.inbox.until('b reachable')
-    // The first check passes, because the handshake counts as traffic. The next three checks fail,
-    // because no pong can arrive while the clock advances synchronously.
+    // Three failed checks in a row make the peer unreachable. The first check passes, because the
+    // handshake counts as traffic. The next three checks fail, because no pong can arrive while the
+    // clock advances synchronously.
     expect(around(clock, 4 * ms, () => a.inbox.lines.at(-1))).toEqual([
       'b reachable',
       'b unreachable',
@@ -411,7 +412,8 @@ describe('a listener', () => {
     socket.pause()
     const mebibyte = new Uint8Array(1_048_576)
     const ends = []
-    // The operating system's buffers absorb a few of these frames.
+    // The connection must stay open after 255 MiB, and be closed after 300 MiB. The margin above
+    // 256 MiB is needed because the operating system's buffers absorb a few frames.
     for (const frames of [255, 45]) {
       for (let sent = 0; sent < frames; sent++) caller.connection!.send(mebibyte)
       await new Promise((resolve) => setImmediate(resolve))
@@ -431,7 +433,7 @@ describe('a listener', () => {
     expect([listener.status, listener.port]).toEqual(['closed', undefined])
   })
 
-  test('waits up to one second for a client’s close frame when it closes, unless the signal is aborted', async () => {
+  test('waits up to one second for a client’s close frame during close(), unless the caller aborts the wait', async () => {
     for (const ends of ['time', 'signal']) {
       const { listener, clock } = await listen()
       await upgraded(listener.port!)
@@ -505,11 +507,11 @@ describe.each([
     [undefined, 8_388_608],
     [1_000, 1_000],
   ])(
-    'with queueBytesMax %s queues at most %i bytes, and so does the listener',
+    'with queueBytesMax %s queues at most %i bytes, and so does a listener with that option',
     async (queueBytesMax, size) => {
       const { url, caller } = await listen({ queueBytesMax })
       for (const connection of [await dial(url, { queueBytesMax }), caller.connection!]) {
-        // Each queued frame is charged 64 bytes of overhead in addition to its length.
+        // Each queued frame counts toward the limit with its length plus 64 bytes of overhead.
         const outcomes = [0, size - 63, size - 64].map((n) => connection.send(new Uint8Array(n)))
         expect(outcomes).toEqual(['queued', 'dropped', 'queued'])
       }

@@ -14,7 +14,7 @@ describe('the hint that a host listens only on loopback', () => {
     ['127.0.0.1', 'ws://a:7001/', '', 'but its address is ws://a:7001'],
     ['::1', undefined, 'ws://10.0.0.2:7001/', 'which other machines cannot reach'],
   ])(
-    'is given for a host that is bound to %s and whose configured address is %s',
+    'is given if the host listens on %s and its configured address is %s',
     (bound, own, peer, expected) => {
       expect(loopbackHint('a', bound, own, peer)).toContain(expected)
     },
@@ -27,7 +27,7 @@ describe('the hint that a host listens only on loopback', () => {
     ['127.0.0.1', '', 'ws://b:7001/'],
     [undefined, 'ws://a:7001/', 'ws://b:7001/'],
   ])(
-    'is not given for a host that is bound to %s and whose configured address is %s',
+    'is not given if the host listens on %s, its configured address is %s, and its peer’s address is %s',
     (bound, own, peer) => {
       expect(loopbackHint('a', bound, own, peer)).toBeUndefined()
     },

@@ -60,7 +60,7 @@ export interface FrameOptions {
   readonly length?: number
 }
 
-/** Encodes one WebSocket frame (RFC 6455, section 5.2). */
+/** Encodes one WebSocket frame. */
 export function frame(payload: Uint8Array | string, options: FrameOptions = {}): Buffer {
   const { opcode = 2, fin = true, rsv1 = false, masked = true } = options
   const body = Buffer.from(payload as Uint8Array)

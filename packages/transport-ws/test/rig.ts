@@ -1,4 +1,5 @@
-// Shared test helpers: contexts, inboxes that tests can wait on, and clusters of hosts.
+// Helpers for the transport tests. They start hosts, and record what hosts and clients receive, so
+// that a test can wait for a particular frame or log line.
 import {
   createRandom,
   defaultLimits,
@@ -70,7 +71,10 @@ export class Caller extends Log implements ConnectionHandlers {
   onClose = (reason: string): void => this.add(`closed: ${reason}`)
 }
 
-/** Returns a logger that adds each entry to `log` as the message followed by its JSON fields. */
+/**
+ * Returns a logger that adds one line to `log` for each entry. The line holds the entry's message,
+ * followed by its fields as JSON.
+ */
 export function loggerTo(log: Log): Logger {
   const write = (fields: LogFields, message: string): void => {
     log.add(`${message} ${JSON.stringify(fields)}`)

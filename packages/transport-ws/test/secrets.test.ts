@@ -1,4 +1,4 @@
-// Tests that an error that quotes an address does not reveal the password in that address.
+// Tests that error messages hide the password when they quote an address.
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { webSocketDialer, webSockets } from '../src/index.ts'

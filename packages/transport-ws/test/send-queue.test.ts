@@ -1,5 +1,5 @@
-// Tests the send queue: its size limit, its two lanes (fast and bulk), and how it batches frames
-// into messages.
+// Tests the send queue: its size limit, its two lanes, and how it batches frames into messages. The
+// `bulk` lane holds the frames of snapshots, and the `fast` lane holds all other frames.
 import { describe, expect, test } from 'vitest'
 import { readFrames } from '../src/batch.ts'
 import { SendQueue } from '../src/send-queue.ts'
@@ -18,7 +18,7 @@ describe('a queue of 10,000 bytes', () => {
     expect(queue.offer(new Uint8Array(9_000), 'fast')).toBe(true)
   })
 
-  test('accepts one frame of any size when it is empty', () => {
+  test('accepts one frame of any size while no frames are queued', () => {
     const queue = new SendQueue(10_000)
     expect(queue.offer(new Uint8Array(50_000), 'fast')).toBe(true)
     expect(queue.offer(new Uint8Array(0), 'fast')).toBe(false)
@@ -53,7 +53,7 @@ describe('a queue of 10,000 bytes', () => {
   })
 })
 
-test('take builds a message from either fast frames up to the target size or a single bulk frame', () => {
+test('take fills a message with fast frames up to the target size, but puts only one bulk frame in a message', () => {
   const queue = new SendQueue(1_000_000)
   for (let count = 0; count < 10; count++) queue.offer(new Uint8Array(100), 'fast')
   for (let count = 0; count < 2; count++) queue.offer(new Uint8Array(300), 'bulk')
@@ -67,7 +67,7 @@ test('take builds a message from either fast frames up to the target size or a s
   expect([queue.waits('fast'), queue.waits('bulk'), queue.bytes]).toEqual([false, true, 300])
 })
 
-test('frames stay in order when the queue is compacted', () => {
+test('frames stay in order when the queue compacts its internal array', () => {
   const queue = new SendQueue(100_000_000)
   let next = 0
   let seen = 0

@@ -1,5 +1,5 @@
-// Starts and stops hosts and clients repeatedly, and checks that no socket, timer, listener or heap
-// memory leaks. QUORATE_SOAK_ROUNDS sets the number of rounds.
+// Starts and stops hosts and clients repeatedly, and checks that they leak no sockets, timers,
+// event listeners or heap memory. QUORATE_SOAK_ROUNDS sets the number of rounds.
 import { getEventListeners } from 'node:events'
 import { createServer } from 'node:http'
 import { setFlagsFromString } from 'node:v8'

@@ -19,7 +19,10 @@ import {
 import { frame, raw, upgraded, upgradeRequest, type RawSocket } from './raw.ts'
 import { bytes, Caller, closeHosts, context, host, Log, loggerTo } from './rig.ts'
 
-/** The varint length prefix of a frame of 1,000,000 bytes. */
+/**
+ * The number 1,000,000 as a varint. Followed by that many bytes, it forms a message that holds one
+ * frame of the client protocol.
+ */
 const BATCH_OF_ONE = Uint8Array.of(0xc0, 0x84, 0x3d)
 
 const mentions =
@@ -56,8 +59,8 @@ async function listen(options: WebSocketListenerOptions = {}): Promise<number> {
 }
 
 /**
- * Closes the listener. Raw sockets do not respond to a close frame, so this function advances the
- * clock to trigger the close timeout.
+ * Closes the listener. The plain TCP sockets of these tests do not respond to a WebSocket close
+ * frame, so this function advances the clock until the listener stops waiting for them.
  */
 async function closeListener(): Promise<void> {
   const closing = listener?.close()
@@ -104,7 +107,7 @@ describe('connection limits:', () => {
     expect(callers).toHaveLength(1)
   })
 
-  test('the total limit applies on an HTTP server that the caller supplied', async () => {
+  test('the total limit applies on an HTTP server that is passed as the server option', async () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, connectionsMax: 1 })
@@ -221,7 +224,7 @@ describe('timeouts:', () => {
     expect(a.inbox.lines).toEqual([])
   })
 
-  test('a client that does not read fills only its own queue, and is then disconnected', async () => {
+  test('a client that does not read fills only its own send queue, and is then disconnected', async () => {
     const port = await listen({ queueBytesMax: 1_000_000 })
     const reader = await upgraded(port)
     reader.socket.pause()
@@ -239,7 +242,7 @@ describe('timeouts:', () => {
     await webSocketDialer().dial(`ws://127.0.0.1:${port}`, other)
     callers[1]!.connection!.send(bytes('others go on'))
     await other.until('others go on')
-    // The client keeps sending, so it can only be disconnected for not reading.
+    // The client keeps sending, so the only reason to disconnect it is that it does not read.
     for (let check = 0; check < 4; check++) {
       reader.socket.write(frame(Uint8Array.of(1, 48 + check)))
       await caller.until(`${check}`)
@@ -259,7 +262,7 @@ describe('timeouts:', () => {
     expect(callers[0]!.lines).toHaveLength(1)
   })
 
-  test('closing a connection calls the local onClose handler even if the client never responds', async () => {
+  test('when the server closes a connection, its onClose handler is called even if the client never responds', async () => {
     const port = await listen()
     await upgraded(port)
     callers[0]!.connection!.close('enough')
@@ -280,7 +283,7 @@ describe('timeouts:', () => {
       while (pings < Math.ceil(check / 2)) {
         await new Promise<void>((resolve) => ws.once('ping', () => resolve()))
       }
-      // Serve another client to give the pong time to arrive.
+      // Serve another client, so that the pong has time to arrive.
       await stillServes(port)
     }
     expect(callers[0]!.lines).toEqual([])
@@ -362,7 +365,8 @@ describe('size limits:', () => {
 
     test('is disconnected when it exceeds the handshake byte limit', async () => {
       const peer = await refused(new ManualClock(setImmediate))
-      // Start a message that never completes. Without the limit, its bytes would stay buffered.
+      // Start a message that never completes. Without the byte limit, the host would keep buffering
+      // this message.
       peer.socket.write(frame('', { length: 8_000_000 }))
       for (let sent = 0; sent < 70 && !peer.socket.destroyed; sent++) {
         const written = new Promise<void>((resolve) =>
@@ -398,7 +402,7 @@ describe('invalid or unusual WebSocket traffic:', () => {
     ['a text message', frame('hello', { opcode: 1 })],
     ['invalid UTF-8 in a text message', frame(Uint8Array.of(0xff, 0xfe), { opcode: 1 })],
     ['an empty message', frame('')],
-    ['a batch with a truncated frame', frame(Uint8Array.of(5, 1, 2))],
+    ['a message with a truncated client protocol frame', frame(Uint8Array.of(5, 1, 2))],
     ['an unmasked message', frame(Uint8Array.of(1, 65), { masked: false })],
     ['a compressed message when compression was not negotiated', frame('x', { rsv1: true })],
     ['an unknown opcode', frame('x', { opcode: 3 })],
@@ -430,7 +434,7 @@ describe('invalid or unusual WebSocket traffic:', () => {
     bad.socket.write(typeof input === 'function' ? input() : input)
     const caller = callers[0]!
     await caller.until((lines) => lines.some((line) => line.startsWith('closed')))
-    // No frame of the invalid message was delivered.
+    // The listener has passed no part of the invalid input to its handler.
     expect(caller.frames).toEqual([])
     bad.socket.destroy()
     await stillServes(port)
@@ -543,11 +547,12 @@ describe('origins and paths:', () => {
     expect(await status({}, '/?query=is+ignored')).toBe('101')
   })
 
-  test('on a shared server, an upgrade for a path that no listener handles gets status 404 after the handshake timeout', async () => {
+  test('on an HTTP server with several upgrade handlers, an upgrade for a path that none of them serves gets status 404 after the handshake timeout', async () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, path: '/client' })
-    // A second upgrade listener handles the path `/its`, and responds asynchronously.
+    // A second handler of the server's 'upgrade' event serves the path `/its`, and responds
+    // asynchronously.
     const claimed = new Promise<Socket>((resolve) => {
       server.on('upgrade', ({ url }, socket) => void (url === '/its' && resolve(socket as Socket)))
     })
@@ -568,7 +573,7 @@ describe('origins and paths:', () => {
     own.destroy()
   })
 
-  test('a connection reset during a pending upgrade for another path does not throw', async () => {
+  test('no error is thrown if a connection is reset during a pending upgrade for a path that the listener does not serve', async () => {
     const server = await listening()
     await listen({ port: undefined, server, path: '/client' })
     const asked = new Promise<Duplex>((resolve) => server.on('upgrade', (_, each) => resolve(each)))
@@ -607,7 +612,7 @@ describe('origins and paths:', () => {
     expect(each.received()).toMatch(new RegExp(`^HTTP/1\\.1 ${expected} `))
   })
 
-  test('the peer port refuses browser requests with status 403', async () => {
+  test('the port for connections between hosts refuses browser requests with status 403', async () => {
     const a = await host('a')
     const page = await raw(a.transport.port!)
     page.socket.write(upgradeRequest({ Origin: 'http://127.0.0.1' }))

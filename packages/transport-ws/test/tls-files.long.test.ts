@@ -1,5 +1,5 @@
-// Tests TLS options with several certificate revocation lists (CRLs), and with certificates and
-// keys that Node accepts without an error but cannot use.
+// Tests two kinds of TLS options: arrays of certificate revocation lists (CRLs), and certificates
+// or keys that Node loads without an error but cannot use.
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:https'
@@ -28,7 +28,10 @@ async function tlsOf(id: string, claims?: Claims): Promise<Credentials & { ca: s
   return { ca: ca.cert, ...(await ca.issue({ dns: id, ...claims })) }
 }
 
-/** Makes `from` dial `to`. Resolves with `'reachable'`, or on failure with the log of `from`. */
+/**
+ * Makes `from` dial `to`. Resolves with `'reachable'` if that succeeds, and otherwise with the log
+ * of `from`.
+ */
 function dial(from: TestHost, to: TestHost): Promise<string> {
   to.transport.setPeer(from.id, '')
   from.transport.setPeer(to.id, to.url)
@@ -139,7 +142,7 @@ describe('reloading the TLS options', () => {
   })
 
   test.each(['ca', 'cert', 'key'])(
-    'refuses an empty %s option if the host started with a pfx bundle',
+    'refuses an empty %s option if the host started with a PKCS #12 (pfx) file',
     async (name) => {
       const a = await host('a', { tls: { pfx } })
       const tls = await tlsOf('a')
@@ -157,14 +160,14 @@ describe('reloading the TLS options', () => {
       tls: { ...(await tlsOf('a')), ca: authorities },
       listen: undefined,
     })
-    // A reload tests the new options in a TLS handshake of the host with itself. That handshake
-    // does not trust this certificate, which lacks `serverAuth`. The reload must not blame the
-    // empty CA file for that.
+    // A reload tests the new options by making the host do a TLS handshake with itself. In that
+    // handshake, the new certificate is not trusted, because it is valid only for clients. The
+    // reload must not conclude that the empty CA file is the cause.
     a.transport.reload({ tls: { ...(await tlsOf('a', { usage: 'client' })), ca: authorities } })
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
   })
 
-  test('refuses a missing key but accepts a client-only certificate if the host only dials', async () => {
+  test('refuses a missing key, but accepts a client-only certificate, on a host that does not listen', async () => {
     const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
     const tls = await tlsOf('a', { usage: 'client' })
     expect(() => a.transport.reload({ tls: { ...tls, key: undefined } })).toThrow(refused)
@@ -175,7 +178,7 @@ describe('reloading the TLS options', () => {
   test.each<[string, () => Promise<PeerTlsOptions>]>([
     ['an expired certificate', () => tlsOf('a', expired)],
     ['a missing certificate', async () => ({ ca: ca.cert })],
-  ])('accepts %s with a warning if the host only dials', async (_name, next) => {
+  ])('accepts %s with a warning on a host that does not listen', async (_name, next) => {
     const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
     a.transport.reload({ tls: await next() })
     expect(a.log.lines.join()).toMatch(/peers that verify/)

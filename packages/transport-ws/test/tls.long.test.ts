@@ -30,7 +30,10 @@ const mentions =
   (lines: readonly string[]): boolean =>
     lines.some((line) => pattern.test(line))
 
-/** Starts `a` with the `acceptor` options and `b` with `tls`, and lets `b` dial `a`. */
+/**
+ * Starts host `a` with the TLS options `acceptor`, and host `b` with the TLS options `tls`. Host
+ * `b` then dials `a`.
+ */
 async function attempt(
   tls: PeerTlsOptions,
   acceptor: PeerTlsOptions = of['a']!,
@@ -51,7 +54,7 @@ function firstDial(from: TestHost, to: TestHost): Promise<string> {
   ])
 }
 
-test('hosts connect if their certificates carry their names and come from the cluster’s CA', async () => {
+test('hosts connect if each certificate names its host and comes from the cluster’s CA', async () => {
   const [a, b] = await attempt(of['b']!)
   expect(a.transport.supports.authenticated).toBe(true)
   await b.inbox.until('a reachable')
@@ -93,7 +96,8 @@ test('probePeer fails if the peer does not have the same secret', async () => {
     b.transport.probePeer!('a', (await host('a', options)).url)
   await probe({ secret: shared, peers: { b: '' } })
   // The probe also succeeds if `a` does not list `b` as a peer yet. Host `a` then refuses `b`
-  // before it compares secrets, and the refusal confirms that the expected host has responded.
+  // before it compares secrets, and the probe accepts this refusal as evidence that the expected
+  // host has responded.
   await probe({ secret: shared })
   for (const secret of [undefined, 'the secret of other hosts'])
     await expect(probe({ secret, peers: { b: '' } })).rejects.toMatchObject({ code: 'UNAVAILABLE' })
@@ -140,7 +144,7 @@ describe('an acceptor refuses', () => {
       /certificate is not b's/,
     ],
     [
-      'a client certificate without a host name',
+      'a client certificate that names no host',
       () => ca.issue({ usage: 'client' }),
       /certificate is not b's/,
     ],
@@ -202,7 +206,7 @@ test('`identify` maps a custom certificate name to a host ID', async () => {
   expect(a.inbox.lines).toEqual(['b reachable', 'b unreachable'])
 })
 
-test('a quoted subject alternative name is not split into several names', () => {
+test('a quoted subject alternative name that contains commas is not split into several names', () => {
   const forged = { subjectaltname: 'DNS:"x, URI:quorate://c/b, y", DNS:"z"' } as PeerCertificate
   expect(speaksFor(forged, 'c', 'b', undefined)).toBe(false)
   expect(speaksFor({ subjectaltname: 'DNS:b' } as PeerCertificate, 'c', 'b', undefined)).toBe(true)
@@ -394,7 +398,7 @@ test.each([
   ['a Buffer', (key: Buffer) => [{ pem: key }]],
   ['a DataView', (key: Buffer) => new DataView(key.buffer, key.byteOffset, key.length)],
 ])(
-  'a host can still dial after the caller zeroes the key that it passed as %s',
+  'a host can still dial after the caller zeroes the private key, which was passed as %s',
   async (_name, wrap) => {
     const key = Buffer.from(of['a']!.key as string)
     const b = await host('b', { tls: of['b']!, peers: { a: '' } })
@@ -427,7 +431,7 @@ test('TLS cannot be turned on by a reload', async () => {
   expect(() => a.transport.reload({ tls: of['a']! })).toThrow(/adds none/)
 })
 
-test('a host with tls set to null refuses a peer without a certificate on an HTTP server that the caller supplied', async () => {
+test('when it listens on the caller’s HTTP server, a host with tls set to null refuses a peer that has no certificate', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   try {

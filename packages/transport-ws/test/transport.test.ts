@@ -1,5 +1,6 @@
-// Tests the peer transport over real loopback sockets: connecting, refusing peers, sending frames
-// and reconnecting.
+// Tests the transport between hosts over real loopback sockets: connecting, refusing peers, sending
+// frames and reconnecting. A frame is sent on one of two queues called lanes: the fast lane, which
+// is the default, or the bulk lane.
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 import { isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -155,7 +156,7 @@ test('rotating the secret keeps hosts connected, and the old secret is refused a
   await b.inbox.until('a reachable')
   for (const [step, secret] of [[old, next], [next, old], [next]].entries()) {
     for (const each of [a, b]) {
-      // Reload one host at a time. Even while the hosts are at different steps of the rotation, the
+      // Reload one host at a time. Even while the two hosts have different lists of secrets, the
       // open connection must survive and a new connection must succeed.
       each.transport.reload({ secret })
       const before = connections()
@@ -219,7 +220,7 @@ test('at most ten warnings are logged in ten seconds, and the next warning repor
   ])
 })
 
-test('a handshake fails with TIMEOUT if the peer upgrades but sends no hello message', async () => {
+test('a handshake fails with TIMEOUT if the peer accepts the WebSocket upgrade but sends no hello message', async () => {
   const silent = new WebSocketServer({ port: 0, host: '127.0.0.1' })
   await new Promise<void>((resolve) => silent.once('listening', () => resolve()))
   const clock = new ManualClock(setImmediate)

@@ -1,5 +1,8 @@
 // Uses a fake socket to test what peer and client connections write: message sizes, backpressure,
 // pings, and the data flushed on close.
+//
+// A frame is the data of one call of a connection's `send`. A connection batches frames into
+// WebSocket messages. A liveness check is the periodic test of whether the remote end is alive.
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { defaultLimits, fairPool, type FairPool } from '@quorate/core'
@@ -93,8 +96,7 @@ describe.each([
   test('batches up to 128 KiB of frames from one event loop turn into one message', async () => {
     const ws = new SlowSocket()
     const { send, header } = connect(ws)
-    // Each large frame has a three-byte length prefix, so the two large frames fill 128 KiB
-    // exactly.
+    // With their three-byte length prefixes, the first two frames fill exactly 128 KiB.
     for (const length of [65_533, 65_533, 0, 1]) send(length)
     expect(ws.seen).toEqual([])
     await turn()
@@ -158,7 +160,7 @@ describe.each([
     expect([caller.lines, send(1)]).toEqual([['closed: reset'], 'dropped'])
   })
 
-  test('pings only a silent remote end, and closes after three consecutive liveness checks without traffic', () => {
+  test('sends a ping only if a liveness check finds no new incoming bytes, and closes after three such checks in a row', () => {
     const ws = new SlowSocket()
     const { check } = connect(ws)
     const seen = [1, 0, 0, 1, 0, 0, 0].map((received) => {
@@ -191,7 +193,7 @@ test('closing a client connection flushes the whole queue, even beyond the socke
   expect(ws.sizes).toHaveLength(20)
 })
 
-test('a bulk frame is not written while fast-lane frames fill the socket buffer', async () => {
+test('a low-priority (bulk) frame is not written while high-priority (fast) frames fill the socket buffer', async () => {
   const ws = new SlowSocket()
   const { send, channel } = ofPeer(ws)
   channel.send(new Uint8Array(5), 'bulk')
@@ -224,7 +226,7 @@ test('PacedSender sends a ping after every 256 KiB and splits a message into at 
   const sender = new PacedSender(ws.parts[0])
   for (const length of [262_143, 1, 262_145]) sender.send(new Uint8Array(length), () => {})
   expect(ws.seen.splice(0)).toEqual([262_143, 1, 'ping', 262_144, 'ping', 1])
-  // Older hosts refuse a message with more than 64 fragments.
+  // Hosts of older releases refuse a message with more than 64 fragments.
   sender.send(new Uint8Array(20_000_000), () => {})
   expect(ws.sizes.length).toBeLessThanOrEqual(64)
   expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)
@@ -250,7 +252,7 @@ test('while 60 pongs are pending, only the most recent ping is answered', () => 
 })
 
 describe('the memory budget that all clients share', () => {
-  test('does not count a disconnected client while its socket closes', async () => {
+  test('does not count the bytes of a disconnected client while its socket closes', async () => {
     const budget = fairPool(4_000_000, { now: () => 0 })
     const sockets = [new SlowSocket(), new SlowSocket()]
     const [first, second] = sockets.map((ws) => ofClient(ws, budget))

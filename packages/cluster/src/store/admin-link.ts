@@ -1,6 +1,6 @@
-// Links a store client to the admin operations of its store. The link is kept in a `WeakMap`
-// instead of a property of the client. A client that is derived from another client, such as the
-// client of a task or of a test user, therefore does not inherit admin access.
+// Links a store client to the admin operations of its store. Some clients are derived from another
+// client, such as the client of a task or of a test user. They must not inherit admin access, so
+// the link is kept in a `WeakMap` instead of in a property of the client.
 import type { CallOptions, MaybePromise, ShardId } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import type { RecordAdmin } from './records/protocol.ts'
@@ -11,13 +11,16 @@ export interface AdminLink {
   readonly hasRecords: boolean
   readonly timers: TimerAdmin
   readonly records: RecordAdmin
-  /** Returns the shard that holds `key`, as the shard number that operators see. */
+  /**
+   * Returns the shard that holds `key`. The result is the number that operators see, which can
+   * differ from the shard's internal id after a reshard.
+   */
   locate(key: string, options: CallOptions): MaybePromise<ShardId>
 }
 
 /**
- * Returns the map from each client to its admin link. An application may load several copies of
- * this package, so all copies share one map.
+ * Returns the map from each client to its admin link. If an application loads several copies of
+ * this package, all copies share one map.
  */
 export function adminLinks(): WeakMap<object, AdminLink> {
   return sharedState('cluster/admin-links', () => new WeakMap<object, AdminLink>())

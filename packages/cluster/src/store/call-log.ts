@@ -12,7 +12,7 @@ const LOG_EVERY_MS = 10_000
 interface CallLogContext {
   readonly clock: Pick<Clock, 'now'>
   readonly logger: Logger
-  /** The host's metrics. A remote client has none. */
+  /** The host's metrics. They are absent if the calls are measured in a remote client. */
   readonly metrics?: Metrics
 }
 
@@ -33,7 +33,7 @@ export class CallLog {
   readonly #routes: Pick<KeyRoutes, 'layouts'> | undefined
   /**
    * The histogram and log state of each function, by name. Only the functions that the store
-   * defines have an entry, because remote callers could otherwise grow the map with made-up names.
+   * defines have an entry. Otherwise, remote callers could grow the map by calling made-up names.
    */
   readonly #functions: Map<string | undefined, Timed | undefined>
 
@@ -58,8 +58,9 @@ export class CallLog {
     timed.seconds?.record((nowMs - beganMs) / 1_000)
     if (nowMs - beganMs < SLOW_REQUEST_MS) return
     if (nowMs < timed.logAtMs) return void timed.suppressed++
-    // Log the shard number that operators see. After a reshard, that number differs from `sentTo`,
-    // the number by which the client addressed the shard.
+    // Log the shard number that operators see. That number is the shard's position among the
+    // store's serving shards. After a reshard, it differs from `sentTo`, the internal number to
+    // which the call was sent.
     const moved = key === undefined ? undefined : positionOf(this.#routes?.layouts(), key)
     const shard = moved ?? sentTo
     const call = { store: this.#store, function: name, shard, ms: Math.round(nowMs - beganMs) }

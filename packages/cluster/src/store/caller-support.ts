@@ -1,8 +1,8 @@
-// Checks that all hosts support idempotency keys and per-user byte counts. A host makes this check
-// before it sends a command that uses either feature.
+// Checks that all hosts support two features: idempotency keys, and counting the bytes that each
+// user stores. A host makes this check before it sends a command that uses either feature.
 //
-// The check protects hosts of release 0.4.0. They cannot read the tables that store this data, and
-// they would run a command without looking at its idempotency key.
+// Hosts of release 0.4.0 support neither feature. They cannot read the tables that hold the keys
+// and byte counts, and they would run a command without looking at its idempotency key.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { retry } from '@quorate/runtime/internal'
@@ -32,8 +32,8 @@ export class CallerSupport {
   }
 
   /**
-   * Whether all hosts support per-user byte limits. Throws `UNAVAILABLE` if a reachable host has
-   * not reported its release yet.
+   * Whether all hosts can count the bytes that each user stores. Throws `UNAVAILABLE` if a
+   * reachable host has not reported its release yet.
    */
   isAvailable(): boolean {
     const without = this.#without()

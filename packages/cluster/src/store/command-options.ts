@@ -4,16 +4,17 @@ import type { CallOptions } from '@quorate/core'
 
 const LENGTH_MAX = 1_024
 
-/** Options of `key()` and `shard()` of a custom store. */
+/** Options for the `key()` and `shard()` methods of a custom store. */
 export interface StoreCallOptions extends CallOptions {
   /**
    * A string of 1 to 1,024 characters that identifies one command. If the command is sent again
    * with the same idempotency key, it does not run again, and the caller gets the first response.
-   * This holds for the store's `idempotencyWindowMs`, by default 24 hours.
+   * The store remembers that response for the time set by its `idempotencyWindowMs` option, by
+   * default 24 hours.
    *
-   * An idempotency key is scoped to the calling user and to the store key that is called. Reusing
-   * an idempotency key with another command or other arguments fails with `CONFLICT`. Queries
-   * ignore this option.
+   * An idempotency key applies only to the calling user, and only to the store key or shard that is
+   * called. Reusing an idempotency key with another command or other arguments fails with
+   * `CONFLICT`. Queries ignore this option.
    */
   readonly idempotencyKey?: string | undefined
 }

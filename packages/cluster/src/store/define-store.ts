@@ -1,5 +1,5 @@
-// Implements `defineStore`. It validates the definition at once, so that a mistake is reported as
-// soon as the application imports the module that defines the store.
+// Implements `defineStore`. It validates the definition immediately, so that a mistake is reported
+// as soon as the application imports the module that defines the store.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, checkOptionNames } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
@@ -31,9 +31,10 @@ type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
 const PER_KEY_SHARDS = 16
 
 /**
- * The minimum and maximum of `idempotencyWindowMs`. The minimum is one minute, because stored
- * responses expire at whole minutes. There is a maximum because a replica indexes the responses by
- * each minute of the window.
+ * The minimum and maximum of `idempotencyWindowMs`. That option sets how long the response to a
+ * command with an idempotency key is stored. The minimum is one minute, because expiry times are
+ * rounded up to whole minutes. There is a maximum because a replica keeps an index entry for each
+ * minute in which responses expire.
  */
 const WINDOW_MS = { min: 60_000, max: 30 * 86_400_000 }
 
@@ -141,9 +142,10 @@ export function defineStore<
     commands,
     queries,
   }
-  // Make the spec (the validated options that hosts actually run) non-enumerable. If it were
-  // enumerable, a modified copy such as `{ ...definition, commands }` would be accepted as a
-  // definition, but would silently run the original commands.
+  // `spec` holds the validated options, and hosts run `spec` rather than the definition's other
+  // fields. Make it non-enumerable, so that a copy of the definition lacks it and is rejected.
+  // Otherwise, a modified copy such as `{ ...definition, commands }` would be accepted, but would
+  // silently run the original commands.
   return Object.freeze(Object.defineProperty(definition, SPEC, { value: spec })) as never
 }
 

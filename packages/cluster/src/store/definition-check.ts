@@ -1,15 +1,16 @@
-// Checks that the definition of a custom store agrees with the store's existing data. The form
-// (`initial` or `perKey`), the number of shards and the partitioner are compared with the shard
-// map. The version is compared with the state of each local replica.
+// Checks that the definition of a custom store agrees with the store's existing data. The shard map
+// records three properties that must match the definition: whether the store uses `initial` or
+// `perKey`, its number of shards, and its partitioner. The definition's version is compared with
+// the version of the state in each local replica.
 //
-// A conflict with the shard map stops a host from starting only if a quorum has confirmed the map.
-// The host's local copy may still list a store that was deleted, and a host that refused to start
-// would never learn of the deletion.
+// A conflict with the shard map stops a host from starting only if a quorum has confirmed that the
+// host's copy of the map is current. An unconfirmed copy may still list a store that was deleted,
+// and a host that refused to start would never learn of the deletion.
 //
-// A conflict that arises after the start fails the readiness and health checks, but does not stop
-// the host. This can happen when a deployment changes a store that has never been called: the first
-// call on an updated host creates the store with the new definition, and that must not stop all the
-// hosts that still run the old definition.
+// A conflict that arises after the start makes the readiness and health checks fail, but does not
+// stop the host. For example, a deployment may change the definition of a store that has never been
+// called. The first call on an updated host then creates the store with the new definition. The
+// resulting conflict must not stop all the hosts that still run the old definition.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Unsubscribe } from '@quorate/core'
 import { addHealthCheck, includingProvisional } from '@quorate/runtime/internal'
@@ -39,7 +40,7 @@ interface CheckContext {
   readonly onConflict: ((error: QuorateError) => void) | undefined
 }
 
-/** The parts of a definition that the shard map records with the store's shard set. */
+/** The parts of a definition that are recorded in the store's entry in the shard map. */
 type StoreSettings = { readonly hashing: number; readonly perKey?: true }
 
 /** Checks the definition of one custom store on one host. */
@@ -56,7 +57,7 @@ export class DefinitionCheck {
     this.#context = context
   }
 
-  /** The settings to record in the shard map when the store's shard set is created. */
+  /** The settings to record when the store's entry in the shard map is created. */
   get settings(): StoreSettings {
     const { hashing, spec } = this.#context
     return { hashing, ...protocolOf(spec).mark }
@@ -97,16 +98,20 @@ export class DefinitionCheck {
     return this.#conflictWith(set) === undefined
   }
 
-  /** @throws QuorateError `INVALID_OPTIONS` if the definition conflicts with the stored `set` */
+  /**
+   * @throws QuorateError `INVALID_OPTIONS` if the definition conflicts with `set`, the store's
+   *   entry in the shard map
+   */
   beforeCall(set: ShardSet): void {
     const conflict = this.#conflictWith(set)
     if (conflict !== undefined) throw conflict
   }
 
   /**
-   * Called before a shard opens. Throws if the definition conflicts with `set` and has never passed
-   * the check. In that case the host may be about to refuse to start, so it must not open the
-   * shard: opening could migrate the shard's state, which would make a rollback impossible.
+   * Called before a shard opens. Throws if the definition conflicts with `set`, unless the
+   * definition has agreed with a confirmed shard map before. A host whose definition has never
+   * agreed may be about to refuse to start, so it must not open the shard. Opening could migrate
+   * the shard's state, and the deployment could then not be rolled back.
    */
   beforeOpen(set: ShardSet): void {
     if (!this.#hasPassed) this.beforeCall(set)
@@ -114,13 +119,15 @@ export class DefinitionCheck {
 
   /**
    * Checks that the state of a local replica is not newer than the definition. The host's strict
-   * readiness check fails until the replica has caught up with its leader. It fails permanently if
-   * the state has already been migrated to a later version than the definition has.
+   * readiness check (`/readyz?strict`) fails until the replica has caught up with its leader. That
+   * readiness check fails permanently if the state has already been migrated to a later version
+   * than the definition's.
    *
-   * A host with an outdated definition keeps running, unless it is the cluster's only host. It may
-   * simply have restarted with the old code during a deployment, and it can forward calls to the
-   * hosts with the new code. If the operator is rolling back instead, the failing readiness check
-   * stops the rollback before it replaces those remaining hosts.
+   * A host with an outdated definition keeps running, unless it is the cluster's only host. The
+   * host may simply have restarted with the old code during a deployment, and it can forward calls
+   * to the hosts with the new code. The operator may instead be rolling back to the old code, host
+   * by host. The failing readiness check then stops the rollback before it reaches the hosts that
+   * still run the new code.
    */
   watchReplica({ replica, program }: StoreShard): Unsubscribe {
     const { cluster, spec } = this.#context
@@ -159,8 +166,8 @@ export class DefinitionCheck {
   }
 
   /**
-   * Reports a conflict in `health()`. It uses the code `NOT_OPEN` instead of a code of its own,
-   * because an additional code could break applications that handle every code exhaustively.
+   * Reports a conflict in `health()`. The report reuses the reason code `NOT_OPEN`, because a new
+   * reason code could break applications that handle every code exhaustively.
    */
   #showInHealth(check: () => Obstacle | undefined): Unsubscribe {
     return addHealthCheck(this.#context.cluster.host.clock, () => {

@@ -14,14 +14,14 @@ export interface QueryContext {
 /**
  * The type of `this` in a command.
  *
- * If a timer runs the command, `user` is the caller who scheduled the timer.
+ * If a timer runs the command, `user` is the user whose call scheduled the timer.
  */
 export interface CommandContext extends QueryContext {
   /** Returns the cluster time (the median of the hosts' clocks), in milliseconds since 1970. */
   now(): number
   /**
-   * Sets a durable timer that runs a command on this shard once, no earlier than `delayMs` from
-   * now.
+   * Sets a durable timer that runs a command on this shard. The timer fires one time, no earlier
+   * than `delayMs` from now.
    *
    * If the shard already has a timer with this `id`, the new timer replaces it.
    */
@@ -31,7 +31,7 @@ export interface CommandContext extends QueryContext {
 }
 
 /**
- * A [Standard Schema](https://standardschema.dev), such as one of Zod, Valibot or ArkType.
+ * A [Standard Schema](https://standardschema.dev), such as a schema from Zod, Valibot or ArkType.
  *
  * The schema must validate synchronously. Yup's schemas are always asynchronous, so they cannot be
  * used.
@@ -69,7 +69,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    */
   readonly version?: number | undefined
   /**
-   * The number of shards, which are created at the first call to the store.
+   * The number of shards. The shards are created at the first call to the store.
    *
    * Afterwards, only `admin.reshard` can change the number, and only for a store with `perKey`.
    *
@@ -89,13 +89,14 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    */
   readonly initial: State
   /**
-   * The migration to each version from 2 to `version`.
+   * The migrations, keyed by the version that they lead to. Give one for each version from 2 to
+   * `version`.
    *
    * A migration is a function that changes the previous version's state in place, or `null` if the
    * state needs no change.
    *
-   * A migration takes effect once per shard, when a majority of the shard's voters runs the new
-   * version.
+   * A migration takes effect once per shard, when a majority of the shard's voting replicas runs
+   * the new version.
    */
   readonly migrations?: Readonly<Record<number, Migration | null>> | undefined
   /**
@@ -111,18 +112,20 @@ export interface DefineStoreOptions<State, Commands, Queries> {
   /**
    * Argument schemas, by command or query name.
    *
-   * Each function receives the outputs of its schemas. Calls with invalid arguments fail with
-   * `INVALID_ARGUMENT`.
+   * A function receives the values that its schemas output, instead of the original arguments.
+   * Calls with invalid arguments fail with `INVALID_ARGUMENT`.
    *
    * In a store with `perKey`, TypeScript checks the schemas against the function's parameters, and
-   * callers pass the schemas' input types. In a store with `initial`, TypeScript does neither, so
-   * use schemas whose input and output have the same JSON type.
+   * checks callers' arguments against the schemas' input types. In a store with `initial`,
+   * TypeScript makes neither check. In such a store, use schemas whose input and output have the
+   * same JSON type.
    *
    * @defaultValue Any JSON values are accepted.
    */
   readonly schemas?: Readonly<Record<string, readonly ArgumentSchema[]>> | undefined
   /**
-   * Replication factor of the store. It is fixed when the first call creates the shards.
+   * Replication factor of the store. It is fixed when the first call to the store creates the
+   * shards.
    *
    * @defaultValue The store follows the cluster's replication factor.
    */
@@ -136,7 +139,8 @@ export interface DefineStoreOptions<State, Commands, Queries> {
   /**
    * Time limit for one run of a command, timer or query, in milliseconds.
    *
-   * The limit includes argument validation. It must be at least 250, or `Infinity` for no limit.
+   * The time for validating the arguments counts toward the limit. The limit must be at least 250,
+   * or `Infinity` for no limit.
    *
    * A function that exceeds the limit changes nothing, and fails with `LIMIT_EXCEEDED`.
    *
@@ -152,7 +156,8 @@ export interface DefineStoreOptions<State, Commands, Queries> {
 }
 
 /**
- * The definition of a custom store. Hosts use it to run the store, and clients to call it.
+ * The definition of a custom store. Hosts use the definition to run the store, and clients use it
+ * to call the store.
  *
  * @typeParam Commands - the functions that change the state of a shard, by name
  * @typeParam Queries - the functions that read the state of a shard, by name

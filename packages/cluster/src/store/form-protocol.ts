@@ -1,15 +1,19 @@
 // A store has one of two forms: with `initial` it has one state per shard, and with `perKey` it has
-// one record per key. This file describes how the form affects calls, the shard map and backups.
+// one record per key. This file describes how the form affects calls, backups and the shard map
+// (the cluster's directory of stores and shards).
 //
-// How each form stores its state is implemented separately, by `StateForm` of the runtime, because
-// clients must not load that code.
+// The code that stores the state of each form is in `StateForm` of the runtime package. It is kept
+// separate because clients must not load it.
 import { QuorateError } from '@quorate/core'
 import type { Program } from '@quorate/runtime/internal'
 import { TAGS } from './tags.ts'
 import { KEY_BYTES_MAX, isCallKey } from '@quorate/runtime/internal'
 
 interface FormProtocol {
-  /** The fields that identify the form in the shard map and in the description sent to clients. */
+  /**
+   * The fields that identify the form in the shard map, and in the store's description that hosts
+   * send to clients.
+   */
   readonly mark: { readonly perKey?: true }
   /**
    * Whether each key has its own record. Only then can keys be listed, counted, watched and moved
@@ -20,9 +24,12 @@ interface FormProtocol {
   callKey(flatKey: unknown): string | undefined
   /** Returns the key to send with a query. Throws if the form requires a key and none is given. */
   queryKey(callKey: string | undefined): string | undefined
-  /** Converts a partitioner's fingerprint to the value stored in the shard map and in backups. */
+  /**
+   * Converts the fingerprint of the store's partitioner (which maps keys to shards) to the value
+   * that is stored in the shard map and in backups.
+   */
   storedHashing(fingerprint: number): number
-  /** The tag bytes that a host puts before each request that it sends to a shard of the store. */
+  /** The bytes that a host prepends to each request for a shard of the store. */
   readonly wrapper: readonly number[]
 }
 
@@ -59,9 +66,10 @@ const perKey: FormProtocol = {
   // a host, the store appears to have a different partitioner, so the host neither calls the store
   // nor restores its backup.
   storedHashing: (fingerprint) => ~fingerprint >>> 0,
-  // The extra tag makes a host of release 0.3.0 refuse the request. Such a host opens the shards of
-  // any store whose name it knows, whatever the form. If it led a shard that is still unused, it
-  // would otherwise run the request and initialize the shard from its own `initial`.
+  // The extra byte makes a host of release 0.3.0 refuse the request. Such a host opens the shards
+  // of any store whose name it knows, whatever the form. Without the byte, that host would run the
+  // request as the leader of an unused shard, and would initialize the shard from the `initial` in
+  // its own definition of the store.
   wrapper: [TAGS.records],
 }
 

@@ -1,12 +1,14 @@
-// Records where in the source code a store was defined. Hot reload uses this to distinguish an
-// edited definition from an unrelated definition that has the same name.
+// Records where in the source code a store was defined. When a development server reloads a module
+// (hot reload), Quorate uses this location to distinguish an edited definition from an unrelated
+// definition that has the same name.
 
 /** One frame of the call stack between a module's top level and `defineStore`. */
 export interface OriginFrame {
   /** The file's path or URL, without the query string that a development server adds on reload. */
   readonly file: string
   /**
-   * The hash of the file's source text, and the call's offset in that text. Only V8 reports them.
+   * The hash of the file's source text, and the offset of this frame's call in that text. Only the
+   * V8 engine reports these values.
    */
   readonly place?: { readonly hash: string; readonly offset: number }
 }
@@ -26,8 +28,8 @@ interface NodeProcess {
 type Trace = (callee: object) => readonly CallSite[] | string
 
 /**
- * Code that captures call sites. It runs in a separate VM context, so the application's `Error` is
- * not modified.
+ * Code that captures the frames of the call stack. It sets `Error.prepareStackTrace`, so it runs in
+ * a separate VM context to leave the application's `Error` unchanged.
  */
 const TRACE = `Error.prepareStackTrace = (_, sites) => sites;
 (callee) => { const holder = {}; Error.captureStackTrace(holder, callee); return holder.stack }`
@@ -62,15 +64,17 @@ export function originOf(callee: object): readonly OriginFrame[] {
 
 const RANKED_MAX = 1_024
 /**
- * The calls that have defined a store, in the order in which they first ran. The key consists of
- * the store's name and the source files with their hashes. A call is identified by its offsets.
+ * The calls of `defineStore`, in the order in which they first ran. Each key of the map consists of
+ * a store's name and the files and hashes in a call's stack frames. Each call is listed as the
+ * offsets in its stack frames.
  */
 const callsBySource = new Map<string, string[]>()
 
 /**
- * Returns the rank of a definition: how many other calls in the same source text defined a store of
- * this name before it. Hot reload identifies a definition by its rank, because editing a file
- * changes the offsets of its calls but keeps their order.
+ * Returns the rank of a definition. Among the calls in the same source text that define a store
+ * with this name, the first call to run has rank 0, the second has rank 1, and so on. Hot reload
+ * identifies a definition by its rank, because editing a file changes the offsets of its calls but
+ * keeps their order.
  */
 export function rankOf(name: string, origin: readonly OriginFrame[]): number {
   if (origin.length === 0) return 0

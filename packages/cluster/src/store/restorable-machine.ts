@@ -1,6 +1,7 @@
-// Lets a restore from a backup replace the state of a running shard. The backup's snapshot is
-// uploaded through the shard's log, one page per entry, and each replica stages (buffers) the
-// pages. A final commit entry makes every replica switch to the snapshot at the same log index.
+// Lets a restore from a backup replace the state of a running shard. The backup's snapshot is split
+// into pages and uploaded through the shard's log, one page per entry. Each replica stages
+// (buffers) the pages. A final `commit` entry makes every replica switch to the snapshot at the
+// same log index.
 import { QuorateError } from '@quorate/core'
 import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
 import { inMemory } from '@quorate/runtime/internal'
@@ -16,14 +17,18 @@ import { TAGS } from './tags.ts'
  */
 export interface RestoreStep {
   readonly op: 'stage' | 'commit' | 'discard'
-  /** Identifies the upload. Staging page 0 of a different upload discards the pages of this one. */
+  /**
+   * Identifies the upload. When page 0 of a new upload is staged, the pages of the previous upload
+   * are discarded.
+   */
   readonly upload: string
   /** The number of pages that were staged before this step. */
   readonly page: number
   readonly data?: Uint8Array | undefined
   /**
-   * The ranges of staged pages that a commit leaves out. Release 0.3.0 ignores this field, so it is
-   * used only for stores with `perKey`, which that release does not support.
+   * The ranges of staged pages that a `commit` step leaves out of the snapshot. Release 0.3.0 would
+   * ignore this field. The field is therefore used only for stores with `perKey`, because that
+   * release cannot run such stores.
    */
   readonly skipped?: readonly (readonly [from: number, until: number])[] | undefined
 }
@@ -41,13 +46,13 @@ interface Hooks {
   /** Called after a restore has replaced the state, with the log index of the commit entry. */
   onRestored(index: LogIndex): void
   /**
-   * Whether a reshard has sealed the shard (stopped it from serving, to hand its records over to
-   * new shards), or is still copying records into it.
+   * Whether a reshard is still copying records into the shard, or has stopped the shard from
+   * serving in order to move its records to new shards.
    */
   isResharded?(): boolean
   /**
-   * Applies a mark, and returns the entry's result. A mark is a log entry at which the replicas
-   * compute a digest of their state, so that they can be compared.
+   * Applies a mark, and returns the result of that log entry. A mark is a log entry at which each
+   * replica computes a digest of its state, so that the replicas can be compared.
    */
   onMark(index: LogIndex, token: Uint8Array): Uint8Array
 }
@@ -66,8 +71,9 @@ export function restorableProgram(
 }
 
 /**
- * Adds restores through the log to another state machine. The `restore` method of the inner machine
- * must be atomic: if it throws, the state must be unchanged.
+ * Wraps a state machine, so that its state can be replaced by a backup that arrives through the
+ * log. The `restore` method of the inner machine must be atomic: if it throws, the state must be
+ * unchanged.
  */
 export class RestorableMachine implements Restorable {
   readonly restoresAtomically: boolean = true
@@ -152,8 +158,8 @@ export class RestorableMachine implements Restorable {
     try {
       await this.#inner.restore(concatenated(pages))
     } catch {
-      // Return the error as the entry's result. Throwing would stop every replica, and would stop
-      // it again each time it replayed this entry.
+      // Return the error as the entry's result. Throwing would stop every replica, and a restarted
+      // replica would stop again when it replayed this entry.
       return 'the snapshot is damaged or comes from a newer release'
     }
     this.#hooks.onRestored(index)

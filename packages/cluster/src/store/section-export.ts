@@ -2,7 +2,7 @@
 //
 // A backup contains the shards that the store had when the backup began, and never waits for a
 // reshard to finish. If a reshard replaces one of those shards during the backup, the old shard's
-// snapshot is assembled from the records of the shards that have taken over its keys.
+// snapshot is assembled from the new shards that hold its keys.
 import { encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { Repartition, isMovedError } from '@quorate/runtime/internal'
@@ -30,14 +30,14 @@ const REPLICA_LOST = new Set([
   'ABORTED',
 ])
 
-/** The metadata that a backup records about one shard's snapshot. */
+/** The metadata that a backup stores about one shard's snapshot. */
 export interface Exported extends Pick<ShardDescription, 'version' | 'hasCallers'> {
   readonly bytes: number
   /**
    * The number of stored records, or `NaN` if unknown. A host of release 0.4.0 does not report it.
    */
   readonly records: number
-  /** The size of the shard's state as the quota counts it, in bytes. */
+  /** The number of bytes that the shard's state counts toward the storage quota. */
   readonly size: number
 }
 
@@ -64,8 +64,9 @@ export async function describeShard(
 }
 
 /**
- * Yields the snapshot of one shard, framed as described at `RECORDS`. `index` is the shard's
- * number, and `shards` is the number of shards that the store had when the backup began.
+ * Yields the snapshot of one shard as a `begin` marker, chunks of data, and an `end` marker. If the
+ * export has to start over, it yields a new `begin` marker. `index` is the shard's number, and
+ * `shards` is the number of shards that the store had when the backup began.
  */
 export async function* exportShard(
   store: StoreAccess,
@@ -123,9 +124,8 @@ async function* snapshotOf(
     store.cluster.host.limits.commandBytesMax,
   )
   const { counts } = yield* replica.export(options)
-  // Fetch the shard's description after the snapshot, not before. A migration or a reshard may have
-  // changed the shard just before the snapshot was taken, and an earlier description would miss
-  // that change.
+  // Call `describeShard` after the snapshot, not before. A migration or a reshard may change the
+  // shard just before the snapshot is taken, and an earlier call would miss that change.
   const { version, hasCallers, bytes: size = 0 } = await describeShard(store, shard, options)
   return { version, hasCallers, size, records: counts['records'] ?? Number.NaN }
 }

@@ -1,5 +1,6 @@
-// Imports the shard snapshots from a store's section of a backup. If the store is sharded as it was
-// in the backup, each snapshot is restored whole. Otherwise each key is sent to the shard that it
+// A backup has a section for each store, which holds a snapshot of each of the store's shards. This
+// file restores those snapshots. If the store assigns keys to shards as it did at the time of the
+// backup, each snapshot is restored whole. Otherwise each key is sent to the shard that it now
 // belongs to.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
@@ -13,12 +14,13 @@ import type { StoreSpec } from './spec.ts'
  * without an `end` was interrupted, and the next `begin` starts that shard's snapshot again.
  *
  * The section of a store with `perKey` starts with a `layout` record, which holds the number of
- * shards and the partitioner's fingerprint. The manifest has these too, but an import is not given
- * the manifest.
+ * shards and the partitioner's fingerprint. The backup's manifest also holds these values, but the
+ * importing code has no access to the manifest.
  */
 export const RECORDS = { begin: 0, data: 1, end: 2, layout: 3 } as const
 /**
- * The number of characters that an import buffers for all shards together before it uploads them.
+ * An import uploads its buffered text once that text exceeds this many characters, counted over all
+ * shards.
  */
 const BUFFER_LENGTH_MAX = 4_194_304
 const PARALLEL_SHARDS = 16
@@ -27,7 +29,8 @@ type Records = AsyncIterable<Uint8Array>
 type Open = (shard: ShardId) => ShardUpload
 
 /**
- * Restores each snapshot unchanged, including its client sessions, into the shard of that number.
+ * Restores the first snapshot into shard 0, the second into shard 1, and so on. Each snapshot is
+ * restored unchanged, including its client sessions.
  */
 export async function importSnapshots(records: Records, open: Open): Promise<void> {
   let shard = 0
@@ -79,8 +82,8 @@ export async function importRepartitioned(
 }
 
 /**
- * Returns the size that each shard would have after {@link importRepartitioned}, in bytes as the
- * quota counts them.
+ * Returns the size in bytes that each shard would have after {@link importRepartitioned}. The sizes
+ * are measured in the same way as for a host's quota.
  */
 export async function repartitionedSizes(
   records: Records,
@@ -101,9 +104,9 @@ function feed(repartition: Repartition, record: Uint8Array): void {
 }
 
 /**
- * Calls `run` for each item, concurrently in groups of `PARALLEL_SHARDS`. If a call fails, the rest
- * of its group is awaited before the error is thrown. The caller may discard its uploads after an
- * error, and a call that was still running could then stage another page.
+ * Calls `run` for each item, concurrently in groups of `PARALLEL_SHARDS`. If a call fails, this
+ * function waits for the rest of the group before it throws. The caller may discard its uploads
+ * after an error, so no call may still be adding data to an upload at that point.
  */
 export async function inGroups<T>(
   items: readonly T[],

@@ -1,6 +1,11 @@
 // Routes a host's requests to the leaders of a store's shards. If this host leads the shard,
 // commands and queries are passed to the leader as strings in a direct function call, without being
-// encoded as bytes.
+// encoded as bytes. Otherwise they are sent in a message that starts with a tag, a byte that gives
+// the type of the request.
+//
+// A shard can have two numbers. Callers pass `shard`, which counts the store's original shards from
+// 0. The cluster's shard map lists the shards of all stores, and uses its own numbers. For a shard
+// that a reshard has created, both numbers are the same.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -32,8 +37,8 @@ interface LeadersContext {
   readonly routes: HostRoutes
   handle(): StoreHandle
   /**
-   * Returns the store's original shard set, and creates it at the first call. Throws if the
-   * definition conflicts with the set.
+   * Returns the set of shards that the store had before any reshard. The first call creates the set
+   * if necessary. Throws if the store's definition conflicts with the existing set.
    */
   set(options: CallOptions): Promise<ShardSet>
 }
@@ -41,9 +46,7 @@ interface LeadersContext {
 export class ShardLeaders {
   readonly #context: LeadersContext
   readonly #wrapper: readonly number[]
-  /**
-   * The most recent shard map that was checked against the store's definition and agreed with it.
-   */
+  /** The most recent shard map that was found to agree with the store's definition. */
   #checked: ShardMap | undefined
 
   constructor(context: LeadersContext) {
@@ -53,7 +56,7 @@ export class ShardLeaders {
 
   /**
    * Delivers a batch of a client session's requests to the shard's leader, at most once. If the
-   * shard has no leader, the batch waits for one until its timeout.
+   * shard has no leader, this method waits for a leader until the timeout expires.
    */
   async commands(
     shard: ShardId,
@@ -67,10 +70,10 @@ export class ShardLeaders {
     const local = handle().serving(number)
     if (local?.program.isLeader)
       return await askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
-    // A store from `defineStore` (`hasContext`) uses the tag `commands` even for a single request.
-    // Its commands may be nondeterministic, so they must not run on every replica. A leader of
-    // release 0.2.0 would have every replica run a request tagged `command`, but it refuses the tag
-    // `commands`.
+    // The commands of a store from `defineStore` (`hasContext`) may be nondeterministic, so they
+    // must not run on every replica. A leader of release 0.2.0 makes every replica run a request
+    // that has the tag `command`, but refuses the tag `commands`. Such a store therefore uses
+    // `commands` even for a single request.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
     const how = { timeoutMs, signal, once: true, isResent: true }
@@ -86,10 +89,10 @@ export class ShardLeaders {
   }
 
   /**
-   * Sends a request that already starts with its tag, such as a backup or key listing request, and
-   * retries it if necessary.
+   * Sends a request to the shard's leader, with retries. The request must already start with its
+   * tag. Backups and key listings use this method.
    *
-   * @throws QuorateError `CROSS_SHARD` if the shard no longer serves because a reshard replaces it
+   * @throws QuorateError `CROSS_SHARD` if a reshard has stopped the shard in order to replace it
    */
   async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
     const number = this.#known(shard) ?? (await this.#find(shard, options))
@@ -112,7 +115,7 @@ export class ShardLeaders {
 
   /**
    * Returns the shard's number in the shard map. Returns `undefined` if the map lacks the shard, or
-   * if the current map has not been checked against the definition yet.
+   * if the current map has not been checked against the store's definition yet.
    */
   #known(shard: ShardId): ShardId | undefined {
     const { routes } = this.#context
@@ -122,9 +125,9 @@ export class ShardLeaders {
   }
 
   /**
-   * The slow path of `#known`: creates the store if necessary, checks the definition, and resolves
-   * with the shard's number in the shard map. Resolves with `undefined` if a reshard has replaced
-   * and deleted the shard, or if the caller must choose the shard again.
+   * Called when `#known` returns `undefined`. Creates the store if necessary, checks its
+   * definition, and resolves with the shard's number in the shard map. Resolves with `undefined` if
+   * a reshard has replaced and deleted the shard, or if the caller must choose the shard again.
    */
   async #find(shard: ShardId, options: CallOptions): Promise<ShardId | undefined> {
     const { host, routes, set, spec } = this.#context
@@ -133,9 +136,10 @@ export class ShardLeaders {
     if (isSetShard(shard) && routes.layouts()?.layoutOf(shard) === undefined) await routes.relearn()
     const layouts = routes.layouts()
     this.#checked = routes.map
-    // This host has only just learned that the store was resharded. The caller therefore chose one
-    // of the original shards, but did so with a definition that has a different number of shards,
-    // so the choice may be wrong. Report the shard as moved, so that the caller chooses again.
+    // If this host has only just learned that the store was resharded, the caller has chosen one of
+    // the original shards by using the store's definition. That choice may be wrong if the
+    // definition's number of shards differs from the original number. In that case, report the
+    // shard as moved, so that the caller chooses again.
     if (
       layouts &&
       !before &&
@@ -154,9 +158,10 @@ export class ShardLeaders {
 }
 
 /**
- * Returns the response to a request for a shard that a reshard has deleted. The shard's sessions
- * were deleted with it, so nobody can tell whether an earlier attempt of a command has run. A
- * command therefore gets `EXPIRED`, and any other request gets `MOVED`.
+ * Returns the response to a request for a shard that a reshard has deleted. The shard's client
+ * sessions recorded which commands had run, and they were deleted too. A command therefore gets
+ * `EXPIRED`, which means that an earlier attempt may have run. Any other request gets `MOVED`,
+ * which tells the caller to choose the shard again.
  */
 function responseOfRetired(request: string): string {
   return (JSON.parse(request) as { readonly type: string }).type === 'call' ? EXPIRED : MOVED

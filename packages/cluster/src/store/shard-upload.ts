@@ -1,5 +1,6 @@
-// Uploads the snapshot of one shard during a restore. The snapshot is split into pages, which are
-// proposed to the shard's log. `RestorableMachine` applies these entries on each replica.
+// Uploads the snapshot of one shard during a restore. The snapshot is split into pages, and each
+// page is proposed as an entry of the shard's log. A final entry, the commit, replaces the shard's
+// state with the pages. `RestorableMachine` applies these entries on each replica.
 import type { CallOptions } from '@quorate/core'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import { sliced } from './restorable-machine.ts'
@@ -8,12 +9,12 @@ import type { RestoreStep } from './restorable-machine.ts'
 const DISCARD_TIMEOUT_MS = 2_000
 /**
  * The processing speed that is assumed when computing the timeout of a commit. A commit takes
- * longer for a larger upload, because each replica reads all pages, and also writes their records
- * to its database if it has one.
+ * longer for a larger upload, because each replica reads all pages. A replica that has a database
+ * also writes the uploaded records to that database.
  */
 const COMMIT_BYTES_PER_MS = 1_000
 
-/** The settings of an upload, and the function that proposes its steps to the shard. */
+/** The settings of an upload, and the function that proposes its entries to the shard's log. */
 export interface UploadChannel {
   /** A unique ID of the upload. */
   readonly id: string
@@ -47,9 +48,9 @@ export class ShardUpload {
   }
 
   /**
-   * Drops the pages written since the last {@link keep}, by telling the commit to skip them. Their
-   * page numbers are not reused, because a delayed retry of a dropped page could then overwrite the
-   * new page.
+   * Drops the pages written since the last {@link keep}, by telling the commit to skip them. The
+   * numbers of dropped pages are not reused. Otherwise, a delayed retry of a dropped page could
+   * overwrite the new page that has the same number.
    */
   undo(): void {
     if (this.#pages > this.#keptPages)

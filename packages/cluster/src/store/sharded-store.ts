@@ -10,7 +10,7 @@ import { CustomStore } from './hosted-store.ts'
 import { checkSpec } from './spec.ts'
 
 /**
- * Options of {@link shardedStore}, which must be the same on every host.
+ * Options of {@link shardedStore}. They must be the same on every host.
  *
  * Each shard has its own state.
  *
@@ -37,7 +37,8 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
    */
   readonly partitioner: Pick<Partitioner, 'shards' | 'shardOf'>
   /**
-   * Replication factor of the store. It is fixed when the first call creates the shards.
+   * Replication factor of the store. It is fixed when the first call to the store creates the
+   * shards.
    *
    * @defaultValue The store follows the cluster's replication factor.
    */
@@ -59,7 +60,8 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
 }
 
 /**
- * A custom store that runs on this host. Calls reach every shard, whichever host leads the shard.
+ * A custom store that runs on this host. It can call every shard, including the shards that other
+ * hosts lead.
  *
  * @deprecated Use the result of {@link hostStore}.
  */
@@ -69,14 +71,15 @@ export interface ShardedStore<Functions> extends AsyncDisposable {
   /**
    * The commands and queries of the shard that holds `key`.
    *
-   * Commands run exactly once, and queries are linearizable. If the function throws, the call
+   * Commands run exactly once, and queries are linearizable. If a command or query throws, the call
    * rejects with that error. A call rejects with `OUTCOME_UNKNOWN` if it is unknown whether its
-   * command has run, and with `INVALID_OPTIONS` if the store was created with another partitioner.
+   * command has run. It rejects with `INVALID_OPTIONS` if the shards were created with a different
+   * partitioner.
    */
   key(key: Key | readonly KeyPart[], options?: CallOptions): Calls<Functions>
   /** Returns the commands and queries of a shard, selected by number. */
   shard(shard: ShardId, options?: CallOptions): Calls<Functions>
-  /** Closes this host's replicas. Idempotent. */
+  /** Closes this host's replicas. It is safe to call this method again. */
   close(): Promise<void>
 }
 

@@ -27,7 +27,10 @@ export interface StoreSpec {
   readonly serial?: number
   /** Where in the source code `defineStore` was called. Hot reload uses this field. */
   readonly origin?: readonly OriginFrame[]
-  /** Distinguishes definitions that have the same name and are in the same module; see `rankOf`. */
+  /**
+   * Distinguishes definitions that have the same name and are in the same module. It is the number
+   * of such definitions that came before this one; see `rankOf`.
+   */
   readonly rank?: number
 }
 
@@ -50,8 +53,8 @@ export function specOf(definition: unknown): StoreSpec {
 }
 
 /**
- * Validates a spec, and returns it with a serial number. The parameter `of` is the name of the
- * calling function, which error messages mention.
+ * Validates a spec, and returns it with a serial number. The parameter `of` names the calling
+ * function in error messages.
  */
 export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
   const { name, partitioner, program } = spec

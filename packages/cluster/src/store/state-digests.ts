@@ -34,7 +34,7 @@ export class StateDigests {
     this.#digests.clear()
   }
 
-  /** Records the token that the mark of the next periodic comparison will carry. */
+  /** Prepares for a periodic comparison. `token` is the string that identifies its mark. */
   expect(token: string): void {
     this.#expected = token
   }
@@ -43,9 +43,9 @@ export class StateDigests {
    * Applies a mark: starts to compute the digest, and returns the mark's log index as the entry's
    * result. Later entries are applied while the computation runs.
    *
-   * A mark with an empty token comes from an explicit verification, and always gets a digest. Any
-   * other token must be the one passed to `expect`. If it is not, the mark is an old one, for
-   * example from a replay of the log, and no digest is computed.
+   * A mark with an empty token comes from a comparison that was explicitly requested, and always
+   * gets a digest. A mark with any other token gets a digest only if that token was the last one
+   * passed to `expect`. This skips old marks, for example when the log is replayed.
    */
   mark(index: LogIndex, token: string): Uint8Array {
     const result = encodeUtf8(String(index))

@@ -15,13 +15,14 @@ export interface StoreAccess {
   readonly spec: StoreSpec
   readonly routes: KeyRoutes
   /**
-   * Whether the store's shards have been created. Check this before `send` if the store must not be
-   * created: `send` creates missing shards, which fixes the store's number of shards.
+   * Whether the store's shards have been created. `send` creates the shards if they are missing,
+   * and thereby commits the store to a number of shards. To avoid creating the store, call `exists`
+   * before `send`.
    */
   exists(options: CallOptions): Promise<boolean>
   /**
-   * Sends a request to a shard. Rejects with `CROSS_SHARD` if the shard no longer serves because a
-   * reshard replaces it.
+   * Sends a request to a shard. Rejects with `CROSS_SHARD` if a reshard has stopped the shard in
+   * order to replace it.
    */
   readonly send: Send
   /** Rejects with `NO_SPACE` if shards of the given sizes would exceed the quota of their hosts. */
@@ -32,22 +33,23 @@ export interface StoreAccess {
 }
 
 /**
- * The part of {@link StoreAccess} that admin requests about timers and records need. It requires
- * only a clock and limits instead of a whole cluster, so that `testStore` can provide it too.
+ * The part of {@link StoreAccess} that admin requests about timers and records need. This part
+ * requires only a clock and limits instead of a whole cluster, so that `testStore` can implement it
+ * too.
  */
 export interface AdminAccess extends Omit<StoreAccess, 'cluster'> {
   readonly cluster: { readonly host: Pick<Cluster['host'], 'clock' | 'limits'> }
 }
 
-/** The part of a shard's replica that admin read requests need. */
+/** The part of a shard's replica that is needed to answer an operator's read requests. */
 export interface ReadReplica {
   readBarrier(consistency: 'quorum', options: CallOptions): Promise<unknown>
 }
 
 /**
  * The shards that serve a store's keys at one moment. This interface identifies a shard by its
- * position in the list of those shards. Positions start at 0 even after a reshard, and they are the
- * shard numbers that operators see.
+ * position in the list of those shards. A reshard gives its new shards new internal numbers, but
+ * positions always start at 0. Operators see positions as the shard numbers.
  */
 export interface ServingShards {
   readonly shards: number

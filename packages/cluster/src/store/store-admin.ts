@@ -34,8 +34,8 @@ type Send = <T>(request: (timeoutMs: number) => Promise<T>) => Promise<T>
  *
  * A client on a host needs no permission. For a remote client, `serveStores` must permit access to
  * timers and tasks with `allowAdmin`, and access to records with `allowRecords`. If the host runs
- * `quorate serve`, the client needs the `admin` permission on the store instead. An end-user port
- * refuses all admin functions with `UNAUTHORIZED`.
+ * `quorate serve`, the client needs the `admin` permission on the store instead. A port that serves
+ * the application's end users refuses all admin functions with `UNAUTHORIZED`.
  *
  * @param store A client from `hostStore`, `connectStore` or `testStore`, or from the `use` method
  *   of a host that `openStore` returned.
@@ -185,8 +185,8 @@ async function write(
 }
 
 /**
- * Returns a validated copy of a record. Replicas do not validate the records that they store, so
- * for a request that is made on a host, this is the only validation.
+ * Returns a validated copy of a record. If the caller runs on a host, this is the only validation,
+ * because replicas do not validate the records that they store.
  */
 function documentOf(record: RecordWrite): RecordDocument {
   const key = flatKey((record as RecordWrite | undefined)?.key as string | readonly KeyPart[])

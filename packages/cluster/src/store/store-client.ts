@@ -77,9 +77,10 @@ export type WatchedQueries<Queries> = {
 /**
  * Subscribes to queries.
  *
- * A subscription may skip results, but it never yields an older result after a newer one. It ends
- * when its loop exits, its `signal` is aborted or the client is closed. If the query throws, the
- * loop throws that error. `timeoutMs` limits only the wait for the first result.
+ * A subscription may skip results, but it never yields an older result after a newer one. The
+ * subscription ends when the `for await` loop that reads it exits, when its `signal` is aborted, or
+ * when the client is closed. If the query throws, the loop throws that error. `timeoutMs` limits
+ * only the wait for the first result.
  *
  * @typeParam Queries - the queries of the store, by name
  */
@@ -98,8 +99,8 @@ export interface StoreWatches<Queries> {
  * Commands take effect exactly once. One client's commands to one key take effect in the order in
  * which they were called. Queries are linearizable within a shard.
  *
- * If the function throws, the call rejects with that error. A call rejects with `OUTCOME_UNKNOWN`
- * if it is unknown whether its command has taken effect.
+ * If a command or query throws, the call rejects with that error. If the client cannot tell whether
+ * a command has taken effect, the call rejects with `OUTCOME_UNKNOWN`.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
@@ -158,8 +159,8 @@ export interface StoreClient<Commands, Queries> {
 }
 
 /**
- * The parts of a definition that a client needs. A client uses only the names of the commands and
- * queries, not their code.
+ * The parts of a store's definition that a client needs. A client uses only the names of the
+ * commands and queries, not their code.
  */
 export interface ClientSpec extends Pick<StoreSpec, 'name' | 'partitioner'> {
   readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> &
@@ -186,18 +187,18 @@ export interface ShardChannel {
   /** Whether all hosts support per-user byte limits. Present only on a host. */
   readonly countsUserBytes?: () => boolean
   /**
-   * Returns a text for timeout errors if the host is still loading the shard or replaying its log.
-   * Present only on a host.
+   * If the host is still loading the shard or replaying the shard's log, returns a notice that says
+   * so. The client adds the notice to its timeout errors. Present only on a host.
    */
   readonly replayNotice?: (shard: ShardId) => string | undefined
   /**
-   * Returns the likely cause of a timeout, or `undefined` to let the error suggest the usual cause,
-   * an unreachable majority. Present only on a host.
+   * Returns the likely cause of a timeout. If it returns `undefined`, the timeout error suggests
+   * that a majority of the shard's replicas is unreachable. Present only on a host.
    */
   readonly obstacle?: (shard: ShardId) => string | undefined
   /**
-   * Sends a batch of requests from `requestBatcher`, without retrying. If it is unknown whether the
-   * batch has run, this method must fail with `OUTCOME_UNKNOWN`.
+   * Sends a batch of requests that `requestBatcher` has collected, and does not retry. If it is
+   * unknown whether the batch has run, this method must fail with `OUTCOME_UNKNOWN`.
    */
   commands(
     shard: ShardId,
@@ -280,7 +281,8 @@ export class ShardCalls {
   }
 
   all(options: CallOptions = {}): UntypedCalls {
-    // `queryKey` throws for a store with `perKey`, whose calls need a key and so cannot use `all`.
+    // A store with `perKey` cannot use `all`, because each of its calls needs a key. This call of
+    // `queryKey` throws for such a store.
     protocolOf(this.#spec).queryKey(undefined)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
     const query = async (name: string, ...args: unknown[]): Promise<unknown[]> =>
@@ -321,7 +323,8 @@ export class ShardCalls {
   }
 
   /**
-   * Returns one page of the results of {@link each}, for callers that track the cursor themselves.
+   * Returns one page of the results of {@link each}, for callers that request each page themselves
+   * by passing `after`.
    */
   async eachPage(name: string, args: readonly unknown[], options: KeysRequest): Promise<EachPage> {
     const { prefix, after, limit, ...within } = options
@@ -451,7 +454,10 @@ export class ShardCalls {
     return Object.fromEntries(names.map((name) => [name, watch.bind(undefined, name)])) as Watches
   }
 
-  /** Returns the shard of a key, and the key to send with its calls (`undefined` to send none). */
+  /**
+   * Returns the shard of a key, and the key to include in each call. The second value is
+   * `undefined` if the calls include no key.
+   */
   #locate(key: Key): [ShardId, string | undefined] {
     const { program, partitioner } = this.#spec
     const sent = program.hasContext ? protocolOf(this.#spec).callKey(key) : undefined

@@ -1,7 +1,7 @@
-// Manages the records of one custom store in a host's on-disk database. It opens and deletes the
-// state of each shard, and moves the records back into memory for `leaveDatabase`. It also pairs
-// the database with the host's log: each stores a reference to the other, so that a wrong database
-// is detected at startup.
+// Manages the records of one custom store in a host's on-disk database. This code opens and deletes
+// the state of each shard, and moves the records back into memory if the option `leaveDatabase` is
+// set. It also pairs the database with the host's log. Pairing stores in each of the two a
+// reference to the other, so that a wrong database is detected at startup.
 //
 // This code does not need the store's definition, so a host can also move the records of a store
 // that it no longer runs.
@@ -21,14 +21,15 @@ import { restorableProgram } from './restorable-machine.ts'
 import type { RestorableMachine } from './restorable-machine.ts'
 
 /**
- * The prefix before a custom store's name in database keys. It cannot collide with the data of a
- * key-value store, because the name of a key-value store never contains a dot.
+ * The prefix before a custom store's name in database keys. A key-value store may use the same
+ * database, and starts its keys with its own name. Such a name never contains a dot, so the keys
+ * cannot collide.
  */
 const PREFIX = 'store.'
 /**
- * How many times to try saving a shard's state as an in-memory snapshot for `leaveDatabase`. An
- * attempt can fail because the replica stays in its group during the conversion, and may receive a
- * snapshot from a peer.
+ * How many times to try saving a shard's state as a snapshot, from which the shard can start in
+ * memory after `leaveDatabase`. An attempt can fail because the replica stays in its consensus
+ * group meanwhile, and may receive another snapshot from a peer.
  */
 const SAVE_ATTEMPTS = 3
 
@@ -108,8 +109,8 @@ export class StoreDatabase {
   #isClosed = false
 
   /**
-   * Starts pairing the database with the host's log and, with `leaveDatabase`, moving the records
-   * into memory. Returns `undefined` if no database is given.
+   * Starts pairing the database with the host's log. If `leaveDatabase` is set, this method also
+   * starts moving the records into memory. Returns `undefined` if no database is given.
    */
   static start(
     cluster: Cluster,
@@ -204,8 +205,9 @@ export class StoreDatabase {
 
   /** Waits until pairing and any move into memory have finished. It does not close the database. */
   async close(): Promise<void> {
-    // Do not undo `quota.setDisk` here. Peers must still know that this host keeps the store on
-    // disk, or they would count the store against the host's memory while the host is down.
+    // `quota.setDisk` has declared that this host keeps the store on disk. Do not withdraw that
+    // declaration here, or peers would count the store against this host's memory quota while this
+    // host is down.
     this.#isClosed = true
     await this.ready.catch(() => {})
   }
@@ -232,7 +234,7 @@ export class StoreDatabase {
   async #save(shard: ShardId, program: Program, attempts: number): Promise<void> {
     const { host, identity } = this.#cluster
     const group = { group: this.#group(shard), consensus: identity.consensus }
-    // Skip the shard if it has moved to another host since the conversion began.
+    // Skip the shard if it has been reassigned to another host since the move into memory began.
     if (!host.stores(group.group)) return
     try {
       await this.#withState(shard, program, async (state) => {
@@ -295,7 +297,8 @@ function markOf(identity: HostIdentity, store: string): PairingContext['mark'] {
 }
 
 /**
- * Creates the state machine for a replica that only applies its log, and so computes no digests.
+ * Creates the state machine for a temporary replica that only applies its log. Such a replica is
+ * never compared with others, so its digest (the hash of its state) is left empty.
  */
 function restorable(machine: ProgramMachine): RestorableMachine {
   return restorableProgram(machine, () => new Uint8Array(0))

@@ -1,7 +1,7 @@
 // The metrics of one custom store on a host.
 import type { Counter, Gauge, Histogram, Metrics } from '@quorate/core'
 
-/** The reason why a function of a store runs. It is the `kind` label of the metrics. */
+/** What caused a function of the store to run. The metrics use it as their `kind` label. */
 export type RunKind = 'command' | 'query' | 'timer' | 'task'
 
 type Gauges =

@@ -1,5 +1,5 @@
-// Reports on this host's replicas of a custom store: it feeds the cluster status and the metrics,
-// and charges the replicas' sizes to the host's quota.
+// Reports on this host's replicas of a custom store: it supplies data for the cluster status and
+// the metrics, and counts the replicas' sizes toward the host's storage quota.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
 import { FAILURES_MAX } from '@quorate/runtime/internal'
@@ -17,15 +17,15 @@ import type { RunKind, StoreMeters } from './store-meters.ts'
 import { protocolOf } from './form-protocol.ts'
 
 /**
- * The multiple of the quota that timers and outcome commands (the commands that run when a task
- * ends) may use. They may exceed the quota by a sixteenth, because such a command may be needed to
- * start the task that frees space.
+ * The factor by which the quota is raised for commands that a timer runs, or that run when a task
+ * ends. Such a command is allowed to exceed the quota because it might start a task that frees
+ * space.
  */
 const OUTCOME_RATIO = 17 / 16
 
 interface Watched {
   readonly shard: ShardId
-  /** The shard's number in the shard map. */
+  /** The shard's number in the cluster's shard map, which can differ from the field `shard`. */
   readonly number: ShardId
   readonly replica: Replica
   readonly program: ProgramReplica
@@ -54,8 +54,8 @@ export class StoreMonitor {
   readonly #watched = new Set<Watched>()
   readonly #counts = { commands: 0, queries: 0, errors: 0 }
   /**
-   * Caches which shards serve the store's keys according to the shard map `map`. `shards` is
-   * `undefined` if the store has never been resharded.
+   * Caches which shards serve the store's keys according to one version of the shard map. The field
+   * `shards` is `undefined` if the store has never been resharded.
    */
   #serving:
     | { readonly map: ShardMap; readonly shards: ReadonlySet<ShardId> | undefined }
@@ -120,10 +120,11 @@ export class StoreMonitor {
   }
 
   /**
-   * Checks that there is disk space for a second copy of a shard's state, which a restore needs.
+   * Checks that there is enough disk space for a restore, which needs a second copy of the shard's
+   * state.
    *
    * @throws QuorateError `NO_SPACE` if a voter of the shard keeps its records on disk, and has no
-   *   space for `bytes` more
+   *   space for a copy of the size `bytes`
    */
   checkCopy({ set, shard }: SetShard, bytes: number): Promise<void> {
     return this.#sets.quota.checkCopy(shardNumber(set.id, shard), bytes)
@@ -159,8 +160,8 @@ export class StoreMonitor {
   }
 
   /**
-   * Runs a request, and records its latency or counts its failure. `NOT_LEADER` only redirects the
-   * caller, so it does not count as a failure.
+   * Runs a request, and records its latency or counts its failure. The error `NOT_LEADER` only
+   * redirects the caller, so it does not count as a failure.
    */
   timed<T>(kind: 'command' | 'query', run: () => Promise<T>): Promise<T> {
     const beganMs = this.#clock.now()
@@ -202,8 +203,9 @@ export class StoreMonitor {
   }
 
   /**
-   * Updates the gauges and reports each replica's size to the quota. Reporting a size also releases
-   * the quota that was reserved for batches of commands that were never applied.
+   * Updates the gauges and reports each replica's size to the quota. A batch of commands reserves a
+   * part of the quota before it is applied. Reporting a size also releases that reservation, even
+   * if the batch was never applied.
    */
   measure(): void {
     for (const watched of this.#watched) this.#resized(watched)
@@ -248,7 +250,8 @@ export class StoreMonitor {
    *
    * The limit is normally `FAILURES_MAX` per shard. A reshard can merge shards, and a new shard
    * then inherits the failures of several old shards. After a reshard, this host's shards therefore
-   * share one budget: `FAILURES_MAX` times the largest number of shards that the store had before.
+   * share one budget: `FAILURES_MAX` times the largest number of shards that the store had before
+   * any of its reshards.
    */
   #failuresMax(shard: ShardId): number {
     const reshards = reshardsOf(this.#sets.placement, this.#spec.name)

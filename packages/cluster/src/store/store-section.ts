@@ -1,4 +1,8 @@
-// A custom store's section of a backup. It contains one snapshot of each shard, in shard order.
+// A custom store's section of a backup. It contains one snapshot of each shard, in shard order. A
+// manifest describes the section.
+//
+// A store is defined either with the option `initial` (one state per shard) or with the option
+// `perKey` (one record per key).
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { inTurns } from '@quorate/runtime/internal'
@@ -33,13 +37,15 @@ const WITH_CALLERS = 2
 
 interface Manifest {
   /**
-   * The format of the section. For a store with `initial`, it is the highest format among the
-   * snapshots, 1 or 2. For a store with `perKey`, it is 3, so that release 0.3.0 refuses the
-   * backup. In both cases, `WITH_CALLERS` may have been added.
+   * The number of the section's format. For a store with `initial`, it is the highest format number
+   * among the snapshots, which is 1 or 2. For a store with `perKey`, it is 3, so that release
+   * 0.3.0, which does not support `perKey`, refuses the backup. In both cases, `WITH_CALLERS` may
+   * have been added to the number.
    */
   readonly version: number
   /**
-   * The highest store version that any shard's state has. If the field is absent, it counts as 1.
+   * The highest version of the store's definition that any shard has been migrated to. If this
+   * field is absent, the version is 1.
    */
   readonly storeVersion: number
   readonly shards: number
@@ -137,8 +143,9 @@ export class StoreSection implements BackupSection {
     if (format !== version) await new CallerSupport(this.#store.cluster).confirm(options)
     if ((await this.#shardsWithData(target, options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
-    // The manifest's sizes apply only if the store is sharded as in the backup. Otherwise the sizes
-    // depend on where each key goes, so `previewImport` computes and checks them.
+    // The manifest's shard sizes apply only if the store is sharded in the same way as the backup.
+    // Otherwise the sizes depend on which shard each key goes to, so `previewImport` computes and
+    // checks them.
     if (version > 1 && hasSameShards && sizes !== undefined) await target.checkSizes(sizes, options)
   }
 
@@ -183,9 +190,9 @@ export class StoreSection implements BackupSection {
   }
 
   /**
-   * Reads the `layout` entry at the start of the section, and returns the remaining entries.
-   * `isRepartitioned` is true if the store is sharded differently from the backup, so that the keys
-   * must be redistributed.
+   * Reads the section's first entry, `layout`, which says how the backup is sharded. Returns the
+   * remaining entries as `records`. `isRepartitioned` is true if the store is sharded differently
+   * from the backup, so that the keys must be redistributed.
    */
   async #readLayout(
     section: AsyncIterable<Uint8Array>,
@@ -195,8 +202,8 @@ export class StoreSection implements BackupSection {
     if (!protocolOf(spec).hasRecords) return { records: section, isRepartitioned: false }
     const records = inTurns(cluster.host.clock, section)
     const first = (await records.next()).value as Uint8Array | undefined
-    // A section without a `layout` comes from a store with `initial`. `check` refuses to restore
-    // such a section into this store.
+    // A section without a `layout` comes from a store with `initial`. This store has `perKey`, so
+    // `check` refuses to restore such a section.
     if (first?.[0] !== RECORDS.layout) return { records, isRepartitioned: false }
     const layout = fromJson(first.subarray(1)) as Pick<Manifest, 'shards' | 'hashing'>
     return { records, isRepartitioned: layout.shards !== shards || layout.hashing !== hashing }

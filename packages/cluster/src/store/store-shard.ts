@@ -36,27 +36,30 @@ import type { HostRoutes } from './reshard/host-routes.ts'
 import { ShardHandover } from './reshard/shard-handover.ts'
 
 /**
- * How long a comparison of replicas waits for this replica to catch up with its leader. A slower
- * replica is left out, because waiting for it would delay the comparison of the remaining shards.
+ * How long a comparison of replicas waits for this replica to catch up with its leader. If the
+ * replica takes longer, it is left out of the comparison, because waiting for it would delay the
+ * comparison of the remaining shards.
  */
 const LAG_MAX_MS = 15_000
 /**
  * The default snapshot policy if the records are on disk. Snapshots are frequent in order to keep
- * the log short, because a restart reads the whole log. They are cheap, because the records are
- * already in the database and need not be copied.
+ * the log short, because a restart reads the whole log. These snapshots are cheap, because the
+ * records are already in the database and need not be copied.
  */
 const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }
 /**
- * Log entries up to this size are accepted even if a disk is nearly full. The size covers the steps
- * of a restore or reshard that carry no records.
+ * Log entries up to this size are accepted even if a disk is nearly full. The size is enough for
+ * those entries of a restore or reshard that carry no records.
  */
 const SMALL_ENTRY_BYTES = 1_024
 /** The first characters of a log entry that holds the changes made by a batch of commands. */
 const BATCH_ENTRY = `${String.fromCharCode(TAGS.command)}{"type":"page"`
 /**
- * The token of the log entry that a replica proposes when its database fails; see `stopOnFailure`.
- * The entry is a mark, which normally makes replicas compute a digest of their state. No comparison
- * expects this token, so healthy replicas ignore the entry.
+ * A replica whose database has failed stops only when it next applies a log entry. It therefore
+ * proposes an entry that has no effect on healthy replicas; see `stopOnFailure`.
+ *
+ * That entry is a mark, the kind of entry with which a comparison asks the replicas to hash their
+ * state. Replicas ignore a mark with an unexpected token, and no comparison uses this token.
  */
 const IDLE_MARK = 'database-failed'
 
@@ -85,8 +88,8 @@ export async function openStoreShard(
   const { cluster, spec, monitor, routes, handle } = context
   const { host } = cluster
   const { id, shards } = opening.set
-  // After a reshard, the definition's number of shards may differ from that of this shard's set.
-  // Build the partitioner from the shard map in that case.
+  // After a reshard, the number of shards in the store's definition may be out of date. In that
+  // case, build the partitioner from the cluster's shard map.
   const { hash } = routes.layouts() ?? {}
   const partitioner = hash === undefined ? spec.partitioner : tableOf(hash, shards)
   const placement = {
@@ -206,9 +209,9 @@ export async function openStoreShard(
  * full. Batches of commands are accepted, because the host that ran the batch has already refused
  * the commands that add data.
  *
- * This rule is used only if the records are on disk. A replica with its state in memory must write
- * a full snapshot before it can truncate its log. If it kept accepting batches, there might be no
- * disk space left for that snapshot.
+ * This function is used only if the records are on disk. A replica with its state in memory must
+ * write a full snapshot before it can truncate its log. If such a replica kept accepting batches,
+ * there might be no disk space left for that snapshot.
  */
 function mayGrow(entry: Uint8Array): boolean {
   if (entry.length <= SMALL_ENTRY_BYTES) return false

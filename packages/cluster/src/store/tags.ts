@@ -6,9 +6,9 @@ import { HANDOVER_TAG } from '../protocol/record-handover.ts'
 const pool = new BytePool()
 
 /**
- * The tag of each request type. `command` precedes one request of a client session, and `commands`
- * precedes a batch of such requests. `command` is also the tag of the log entries that the store's
- * state machine applies.
+ * The tag of each request type. `command` marks a single request in a client's session, and
+ * `commands` marks a batch of such requests. `command` is also the tag of the log entries that the
+ * store's state machine applies.
  */
 export const TAGS = {
   command: 0,
@@ -45,7 +45,7 @@ export function tagged(
 
 /**
  * Builds a request from its tags and a text body. The tags are encoded as UTF-8 together with the
- * text, so each tag must be below 128 to take exactly one byte.
+ * text, so each tag must be below 128. A higher tag would take more than one byte.
  */
 export function taggedText(tags: readonly number[], text: string): Uint8Array {
   return bytesOf(String.fromCharCode(...tags) + text)

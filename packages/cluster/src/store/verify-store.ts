@@ -2,8 +2,8 @@
 // majority. To compare a shard, a host appends a special log entry, called a mark. Each replica
 // computes a digest of its state when it applies the mark, and the host compares the digests.
 //
-// An explicit verification compares all shards. In addition, each host periodically compares the
-// shards that it leads.
+// `verify` compares all shards on request. In addition, each host periodically compares the
+// replicas of each shard that it leads.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -24,8 +24,8 @@ import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged } from './tags.ts'
 
 /**
- * The timeout for telling a replica to expect a mark. It can be fixed, because the replica only
- * stores a token, however large the shard is.
+ * The timeout for telling a replica to expect a mark. The timeout does not depend on the shard's
+ * size, because the replica only stores a token that identifies the mark.
  */
 const ANNOUNCE_MAX_MS = 5_000
 
@@ -42,8 +42,8 @@ type Found = Omit<Comparison, 'shard'>
 type Finding = Found['replicas'][number]
 
 /**
- * The log index of a mark, and in `absent` the results for the replicas that will compute no digest
- * at this mark.
+ * A mark that has been appended. `index` is its log index. `absent` has one result for each replica
+ * that will not compute a digest at this mark.
  */
 interface Mark {
   readonly index: Uint8Array
@@ -52,7 +52,7 @@ interface Mark {
 
 export class StoreVerifier {
   readonly #context: VerifierContext
-  /** The local replicas, with their numbers in the shard map. */
+  /** Maps each replica on this host to the number of its shard in the cluster's shard map. */
   readonly #locals = new Map<StoreShard, ShardId>()
   #stop: Unsubscribe | undefined
 
@@ -134,20 +134,22 @@ export class StoreVerifier {
 }
 
 /**
- * Returns the revision of a shard, or `undefined` if the periodic comparison must skip the shard.
+ * Returns a shard's revision, a number that changes with each write. Returns `undefined` if the
+ * periodic comparison must skip the shard.
  *
- * A shard is skipped if it has no `ledger`, which holds its version and revision. Such a shard is
- * either unused, or still runs each command on every replica as release 0.2.0 did, and would then
- * block while it computes a digest. A shard is also skipped if it does not serve, because a reshard
- * is still copying records into it or has retired it.
+ * A shard is skipped if it has no `ledger`, the object that holds its revision. Such a shard is
+ * either unused, or still runs each command on every replica as release 0.2.0 did. In the second
+ * case, computing a digest would block the shard. A shard is also skipped if a reshard is still
+ * copying records into it, or has retired it.
  */
 function revisionOf({ program: { machine } }: StoreShard): number | undefined {
   return machine.handover === undefined ? machine.ledger?.revision : undefined
 }
 
 /**
- * Sends a token to each voter, and then proposes a mark with that token. Only replicas that have
- * received the token compute a digest, so replaying the log after a restart computes none.
+ * Sends a token that identifies a new mark to each voter, and then proposes the mark. A replica
+ * computes a digest at this mark only if it has received the token. A replica that replays its log
+ * after a restart therefore computes no digest.
  *
  * Replicas on a different Quorate release are left out, because they may encode an equal state
  * differently. Replicas with a different definition of the store can still be compared, because

@@ -19,7 +19,10 @@ export type Functions = Readonly<Record<string, (state: never, ...args: never[])
 /** A validated definition of a program. */
 export interface Program {
   readonly version: number
-  /** The initial state of a new shard. In a store with `perKey`, that of each new record. */
+  /**
+   * The initial state of a new shard. In a store with `perKey`, it is the initial state of each new
+   * record.
+   */
   readonly initial: Container
   /**
    * The option of the definition that supplied the initial state. With `initial`, all keys of a
@@ -40,9 +43,11 @@ export interface Program {
   readonly migrationFailuresMax?: number | undefined
   readonly idempotencyWindowMs?: number | undefined
   /**
-   * Whether commands and queries receive a context object as `this`. Such functions may be
-   * nondeterministic, so their calls are never written to the log for every replica to run. If
-   * false, `this` is the `commands` or `queries` object.
+   * Whether commands and queries receive a context object as `this`. If false, `this` is the
+   * `commands` or `queries` object.
+   *
+   * Functions with a context may be nondeterministic. Their calls are therefore never written to
+   * the log to be run by every replica.
    */
   readonly hasContext: boolean
   /** Validates a caller's arguments, and returns the arguments to pass to the function. */
@@ -80,14 +85,16 @@ export function programOf(
 
 /**
  * Calls a command or query, and returns its result as a JSON response. Throws if the function
- * throws. The call is guarded against changes to JavaScript's built-in objects.
+ * throws. If the function changes one of JavaScript's built-in objects, the change is undone and
+ * the call fails.
  */
 export const invoke: typeof invokeUnguarded = (program, kind, call, state, context) =>
   guardingBuiltIns(() => invokeUnguarded(program, kind, call, state, context), true)
 
 /**
- * Like {@link invoke}, but does not guard the built-in objects. Commands that are replayed from the
- * log use this function, because they must have the same result in every release.
+ * Like {@link invoke}, but allows changes to the built-in objects. It is used for commands that are
+ * stored in the log and run by every replica. Such a command must have the same result in every
+ * release, including the releases that allowed those changes.
  */
 export function invokeUnguarded(
   program: Program,
@@ -111,13 +118,13 @@ export function invokeUnguarded(
   // object.
   const given: unknown[] = []
   while (given.length < args.length) given.push(args[given.length])
-  // A timer's arguments are not validated. They come from the command that scheduled the timer, so
-  // a schema may already have converted them.
+  // A timer's arguments are not validated. They come from the command that scheduled the timer, not
+  // from a caller. A schema may already have converted them when that command was called.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
   setArguments(checked)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
-  // A timer has no caller, so its result is discarded. A promise is still passed on and causes an
-  // error, because commands must be synchronous.
+  // A timer has no caller, so its result is discarded. The exception is a promise, for which
+  // `resultResponse` must throw, because commands must be synchronous.
   return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
 }
 

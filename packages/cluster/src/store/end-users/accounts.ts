@@ -1,4 +1,5 @@
-// Tracks each end user's usage of this host, across all of the user's connections.
+// Tracks each end user's usage of this host, across all of the user's connections. The usage of one
+// user is kept in an `Account`.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
 import type { Limits } from './options.ts'
@@ -69,19 +70,22 @@ export class Account {
     this.charge(1)
   }
 
-  /** Counts the additional calls of a request that `admit` has accepted. Never throws. */
+  /**
+   * Counts further calls against the rate limit. `admit` counts each request as one call, but a
+   * request can contain several calls. Never throws.
+   */
   charge(count: number): void {
     this.#calls.charge(count)
   }
 
   /**
-   * Limits the rate at which a user opens sessions on a shard, so that the user cannot evict the
-   * sessions of other users quickly.
+   * Limits the rate at which a user opens sessions on a shard.
    *
    * A shard uses a client's session to recognize retried commands, and keeps only the 4,096 most
-   * recently used sessions. If a session is evicted before a retry arrives, the command's outcome
-   * is unknown. At the allowed rate, evicting a session takes far longer than a client takes to
-   * retry.
+   * recently used sessions. Each new session can therefore evict the session of another user. If
+   * that happens before the other user's retry arrives, the outcome of the retried command is
+   * unknown. At the allowed rate, evicting a recently used session takes far longer than a client
+   * takes to retry.
    */
   openSession(shard: string): void {
     const rate =

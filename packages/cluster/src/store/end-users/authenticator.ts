@@ -1,6 +1,7 @@
 // Calls the application's `authenticate` function, which may throw, hang or return an invalid
 // result. After such a failure, a new user is not admitted, but a user who is already signed in
-// stays signed in. Only an explicit refusal counts as an invalid token.
+// stays signed in. A token counts as invalid only if `authenticate` refuses it or reports that it
+// has expired.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Logger, Timer } from '@quorate/core'
 import type { AuthenticateEndUser, EndUser } from './options.ts'
@@ -41,9 +42,9 @@ export class Authenticator {
   }
 
   /**
-   * Whether so many calls of `authenticate` are running that new connections must be refused. Token
-   * renewals are never refused for this reason, so a flood of unauthenticated clients cannot
-   * disconnect users who are signed in.
+   * Whether so many calls of `authenticate` are running that new connections must be refused. A
+   * signed-in user can still renew a token, so a flood of unauthenticated clients cannot disconnect
+   * that user.
    */
   get isBusy(): boolean {
     return this.#timeouts.size >= CONCURRENT_MAX
@@ -91,8 +92,8 @@ export class Authenticator {
   }
 
   #signInOf({ user, expiresAt = Infinity }: EndUser): SignIn | undefined {
-    // Reject an empty user name too. The store's functions could mistake such a caller for a host,
-    // whose calls have no user.
+    // An empty user name is invalid too. Calls made by a host have no user, so the store's commands
+    // and queries could mistake a user with an empty name for a host.
     if (typeof user !== 'string' || user === '' || user.length > USER_LENGTH_MAX)
       throw new TypeError(`it must return { user }, with 1 to ${USER_LENGTH_MAX} characters`)
     const atMs = Number(expiresAt)

@@ -2,7 +2,7 @@
 import type { MaybePromise } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 
-/** The user whom a valid token identifies. */
+/** The user that a valid token belongs to. */
 export interface EndUser {
   /** A stable user ID of 1 to 256 characters. Commands and queries see it as `this.user`. */
   readonly user: string
@@ -15,16 +15,14 @@ export interface EndUser {
 }
 
 /**
- * Returns the user whom a token identifies, or `undefined` to refuse the token.
+ * Returns the user that a token belongs to, or `undefined` to refuse the token.
  *
  * If the function throws or takes more than four seconds, the host logs the failure, and the client
  * retries.
  */
 export type AuthenticateEndUser = (token: string) => MaybePromise<EndUser | null | undefined>
 
-/**
- * The limits of each end user on one host. They apply to all of the user's connections together.
- */
+/** The limits of each end user on one host. All connections of a user share these limits. */
 export interface EndUserLimits {
   /**
    * Maximum number of commands, queries and new subscriptions per second.
@@ -55,11 +53,12 @@ export interface EndUserLimits {
   /**
    * Maximum number of bytes that a user's commands may add to each shard of a store.
    *
-   * The limit covers the user's commands through all hosts. Data that has been deleted does not
-   * count.
+   * Unlike the other limits, this one covers the user's commands on all hosts together. Data that
+   * has been deleted does not count.
    *
-   * Set this limit in a public application, or a single user can fill the whole quota. Setting it
-   * also reserves a tenth of the quota for callers that are not end users.
+   * Set this limit in a public application. Without it, a single user can fill the storage quota
+   * that all users share. Setting the limit also reserves a tenth of that quota for callers that
+   * are not end users.
    *
    * @defaultValue `Infinity`
    */

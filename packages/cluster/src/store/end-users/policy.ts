@@ -1,6 +1,6 @@
-// Restricts the connection of an end user. Compared with a connection to the client port, it
-// accepts fewer kinds of requests, enforces per-user limits, and removes details about the cluster
-// from responses.
+// Restricts the connection of an end user. Unlike other clients, an end user may send only some
+// kinds of requests, is subject to per-user limits, and sees no details about the cluster in
+// responses.
 import { QuorateError } from '@quorate/core'
 import type { Clock, ErrorCode, ShardId, Unsubscribe } from '@quorate/core'
 import { MOVED, isBugResponse, isErrorResponse } from '@quorate/runtime/internal'
@@ -37,7 +37,7 @@ const CALLER_ERRORS: readonly ErrorCode[] = [
 const HIDDEN = 'the store cannot serve this request now'
 /**
  * How long a connection must have been open before `onStall` may close it. This limits how often a
- * client reconnects when no host can reach the shard.
+ * client reconnects when it uses a shard that no host can reach.
  */
 const CONNECTION_MIN_MS = 3_000
 const NEWLINE = 0x0a
@@ -66,9 +66,9 @@ export class EndUserPolicy implements SessionPolicy {
   admit({ kind, payload }: StoreRequest): void {
     const { account, callBytesMax } = this.#context
     if (kind === 'hello') return
-    // A `receive` request polls for subscription results, and is exempt from the rate limit. It
-    // cannot flood the host, because a stream has only one such request at a time. Refusing it
-    // would delay the subscription results of a user who sends many commands.
+    // A `receive` request polls for subscription results, and is exempt from the rate limit. Such
+    // requests cannot flood the host, because each stream has only one of them in flight. Counting
+    // them toward the limit would delay the subscription results of a user who sends many commands.
     if (kind === 'stream' && decodeStreamFrame(payload).type === 'receive') return
     account.admit()
     if (!KINDS.includes(kind)) {
@@ -92,9 +92,9 @@ export class EndUserPolicy implements SessionPolicy {
   }
 
   /**
-   * Called when a call or subscription has been unable to reach its shard from this host. It closes
-   * the connection, because a client behind a load balancer can try another host only by
-   * reconnecting.
+   * Called when a call or subscription has been unable to reach its shard from this host. This
+   * method closes the connection, because a client behind a load balancer can try another host only
+   * by reconnecting.
    */
   onStall(): void {
     const { clock, drain } = this.#context
@@ -107,17 +107,17 @@ export class EndUserPolicy implements SessionPolicy {
   }
 
   error({ code, message, retryable }: ReplyError): ReplyError {
-    // A retryable error that is not about a per-user limit means that the cluster is overloaded,
-    // for example that a queue is full. Its message describes the cluster, so hide it.
+    // A retryable error is either about a per-user limit or about an overloaded cluster, such as a
+    // full queue. In the second case the message describes the cluster, so hide it.
     const isOverload = retryable && !message.startsWith(USER_LIMIT)
     const shown = CALLER_ERRORS.includes(code) && !isOverload ? message : HIDDEN
     return { code, message: shown, retryable, leader: undefined, epoch: 0 }
   }
 
   /**
-   * Returns the version of a function's response that an end user may see. Results, and errors that
-   * the application threw deliberately, pass unchanged. For other errors, the message may be
-   * replaced with a generic one, but the name and code are kept.
+   * Returns the response of a command or query in the form that an end user may see. A successful
+   * result is returned unchanged, and so is an error that the application threw deliberately. For
+   * other errors, the message may be replaced with a generic one, but the name and code are kept.
    */
   response(response: string, isFromCluster: boolean = false): string {
     if (!isErrorResponse(response) || response === MOVED) return response

@@ -23,22 +23,22 @@ export interface ServeEndUsersOptions extends Pick<
   'cluster' | 'stores'
 > {
   /**
-   * The listener that accepts client connections. It also determines the allowed origins and TLS,
-   * as in `webSocketListener({ port, path: '/stores', origins, tls })`.
+   * The listener that accepts client connections. Configure the allowed origins and TLS on this
+   * listener, as in `webSocketListener({ port, path: '/stores', origins, tls })`.
    */
   readonly listener: ClientListener
   /**
    * Checks a client's token and returns its user.
    *
-   * The user names that it returns must differ from the user names on any other port that serves
-   * these stores, because a store tells users apart only by name.
+   * A store tells users apart only by name. If another port also serves these stores, the user
+   * names that this function returns must differ from the user names on that port.
    */
   readonly authenticate: AuthenticateEndUser
   /** The usage limits of each user on this host. */
   readonly limits?: EndUserLimits | undefined
   /**
-   * Hides the message of every error whose type suggests a bug, such as `TypeError`, even if a
-   * function throws it deliberately.
+   * Hides from end users the message of every error whose type suggests a bug, such as `TypeError`.
+   * The message is hidden even if a command or query throws the error deliberately.
    *
    * @defaultValue `false`
    */
@@ -57,8 +57,8 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
 /**
  * Serves the calls and subscriptions of custom stores to the users that `authenticate` accepts.
  *
- * These clients cannot call internal commands, and cannot list keys, timers or hosts. If you use
- * `openStore`, pass its `endUsers` option instead of calling this function.
+ * The clients of these users cannot call internal commands, and cannot list keys, timers or hosts.
+ * If you use `openStore`, pass its `endUsers` option instead of calling this function.
  *
  * @returns The server. Close the server before the stores.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.

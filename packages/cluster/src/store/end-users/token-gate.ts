@@ -1,7 +1,7 @@
-// Authenticates each connection to an end-user port before the store server sees it. The gate
-// passes a connection to the server only after its token is accepted, and closes the connection
-// when the token expires. An unauthenticated client therefore never reaches the code of the store
-// protocol.
+// Authenticates each connection to an end-user port, where the users of an application sign in with
+// tokens. The gate passes a connection to the store server only after it has accepted the client's
+// token, and closes the connection when the token expires. An unauthenticated client therefore
+// never reaches the code of the store protocol.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
 import { errorReply } from '../../protocol/reply.ts'
@@ -13,9 +13,9 @@ import type { Authenticator, SignIn } from './authenticator.ts'
 const SIGN_IN_TIMEOUT_MS = 5_000
 const HELLO_BYTES_MAX = 256
 /**
- * How long before a token expires the host first asks for a fresh token. For a short-lived token,
- * it asks halfway through the token's validity instead. Until it accepts a fresh token, it asks
- * again each time half of the remaining time has passed.
+ * How long before a token expires the host first asks for a fresh token. If the token is valid for
+ * less than twice this time, the host asks halfway through the token's lifetime instead. Until the
+ * host has accepted a fresh token, it asks again each time half of the remaining time has passed.
  */
 const RENEW_BEFORE_MS = 60_000
 const RENEW_PAUSE_MIN_MS = 100
@@ -40,7 +40,8 @@ export class TokenGate implements ConnectionHandlers {
   #renewal: Timer | undefined
   /**
    * Whether the host has asked for a token and has not received it yet. The host checks only one
-   * token per request, so a client cannot trigger extra calls of `authenticate`.
+   * token each time it asks, so a client cannot trigger extra calls of the application's
+   * `authenticate` function.
    */
   #wantsToken = false
   #isClosed = false
@@ -57,11 +58,12 @@ export class TokenGate implements ConnectionHandlers {
       this.#wantsToken = false
       this.#signIn(readToken(frame)).catch((error: unknown) => this.#refuse(error))
     } else if (this.#server !== undefined) {
-      // Forward the frame, unless it is a token that the host is not waiting for. A slow client may
-      // send such a token by responding to both a token request and its retry.
+      // Forward the frame, unless it is a token that the host is not waiting for. Such a token can
+      // arrive if the host has asked twice, and a slow client responds both times.
       if (!isTokenFrame(frame)) this.#server.onFrame(frame)
     } else if (this.#hello === undefined && frame.length <= HELLO_BYTES_MAX) {
-      // Copy the frame. It may be a view of a larger message, and would keep all of it in memory.
+      // Copy the frame. It may be a view of a larger message, and holding the view would keep the
+      // whole message in memory.
       this.#hello = new Uint8Array(frame)
       this.#askForToken()
     } else this.#end('a request before the sign-in')
@@ -128,9 +130,9 @@ export class TokenGate implements ConnectionHandlers {
   }
 
   /**
-   * Sends the error of a failed first sign-in to the client, and closes the connection. It does
-   * nothing if a renewal could not be checked, so that user stays connected until the current token
-   * expires.
+   * Sends the error of a failed first sign-in to the client, and closes the connection. If the user
+   * has already signed in, the error comes from checking a fresh token. This method then does
+   * nothing, and the user stays connected until the current token expires.
    */
   #refuse(error: unknown): void {
     if (this.#isClosed || this.#server !== undefined) return

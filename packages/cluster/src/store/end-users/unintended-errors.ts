@@ -1,7 +1,8 @@
 // Recognizes errors that the JavaScript engine or the cluster raised, so that their messages can be
-// hidden from end users. An application may deliberately throw errors of the same types, such as
-// `TypeError`, so only the message shows where an error came from. With `strictErrors`, errors are
-// hidden by their type, and this list is not used.
+// hidden from end users. The type of an error does not show its origin, because an application may
+// deliberately throw the same types, such as `TypeError`. This file therefore matches known
+// messages. If the option `strictErrors` is set, errors are hidden by their type alone, and this
+// file is not used.
 import type { Response } from '@quorate/runtime/internal'
 
 const MESSAGES = new Map<string, readonly RegExp[]>([

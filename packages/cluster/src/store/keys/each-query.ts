@@ -27,8 +27,8 @@ export interface EachOptions extends CallOptions {
 }
 
 /**
- * Yields each key with the query's result for that key, in the same order as `keys()`. A tuple key
- * is yielded as the single string in which it is stored.
+ * Yields each key with the query's result for that key, in the same order as the client's `keys()`
+ * method. A tuple key is stored as a single string, and is yielded as that string.
  *
  * @typeParam Result - the query's return type, without `undefined`
  */
@@ -101,7 +101,8 @@ export interface EachPage {
   /** The result for each of the keys. */
   readonly values: readonly unknown[]
   /**
-   * The number of keys that were queried, including those for which the query returned `undefined`.
+   * The number of keys that were queried, including the keys that were left out of `keys` because
+   * the query returned `undefined`.
    */
   readonly count: number
   /** The value to pass as `after` to get the next page. It is absent on the last page. */
@@ -148,9 +149,9 @@ export function eachResults(
       }
       if (next === undefined) return
       cursor = next
-      // Limit the next page to four times the number of keys that this page covered. Slow queries
-      // or large results make the host end a page early, and listing the keys that it then does not
-      // query is wasted work.
+      // Limit the next page to four times the number of keys that were queried for this page. The
+      // host first lists up to `limit` keys, but ends the page early if the query is slow or its
+      // results are large. Listing the remaining keys is then wasted work.
       limit = Math.min(4 * count, EACH_KEYS_MAX)
     }
   }

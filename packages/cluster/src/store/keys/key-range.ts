@@ -6,7 +6,10 @@ import type { CallOptions, KeyPart } from '@quorate/core'
 
 /** The maximum number of keys in a page. */
 export const PAGE_KEYS_MAX = 1_000
-/** The maximum number of keys that `each` queries for one page. */
+/**
+ * The maximum number of keys that one page of `each` covers. The client's method `each` runs a
+ * query on every key in a range.
+ */
 export const EACH_KEYS_MAX = 4_096
 
 export interface KeyRange {
@@ -32,8 +35,8 @@ export interface StoreKeysOptions extends CallOptions {
 /** A result of {@link PerKeyClient.keys}. */
 export interface StoreKeysPage {
   /**
-   * The keys, sorted as JavaScript compares strings. A tuple key is listed as the single string in
-   * which it is stored.
+   * The keys, sorted as JavaScript compares strings. A tuple key is listed in its encoded form, as
+   * one string.
    */
   readonly keys: string[]
   /** The value to pass as `after` to get the next page. It is absent on the last page. */

@@ -1,7 +1,8 @@
-// Lists the keys of one replica in sorted order. Records in memory need a sorted index for this.
-// The first listing builds the index in short steps, and every later change updates it, so a store
-// that is never listed has no index. Records on disk need no index, because the database keeps them
-// sorted.
+// Lists the keys of one replica in sorted order.
+//
+// If the records are in memory, listing needs a sorted index. The first listing builds the index in
+// short steps, and every later change of a record updates the index. A store that is never listed
+// therefore has no index. Records on disk need no index, because the database keeps them sorted.
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { ProgramMachine } from '@quorate/runtime/internal'
@@ -43,8 +44,8 @@ export class ShardKeys {
    */
   async list(range: KeyRange): Promise<StoreKeysPage> {
     const machine = this.#machine
-    // Read two keys more than the limit. The first key may be `after` itself, which is skipped, and
-    // the last key shows whether another page follows.
+    // Read two keys more than the limit. The first key may be `range.after` itself, which is
+    // skipped. One further key shows whether another page follows.
     const stored = machine.records.sortedKeys(firstOf(range), range.limit + 2)
     if (stored !== undefined) return pageOf(await firstKeys(stored, range), range)
     while (!this.#isClosed) {

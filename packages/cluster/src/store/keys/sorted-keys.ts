@@ -24,8 +24,8 @@ export class SortedKeys {
   }
 
   /**
-   * Yields the keys from `first` on, in ascending order. The set must not change during the
-   * iteration.
+   * Yields the keys that are greater than or equal to `first`, in ascending order. The set must not
+   * change during the iteration.
    */
   *from(first: string): Generator<string> {
     for (let [index, at] = this.#find(first); index < this.#chunks.length; index++, at = 0)

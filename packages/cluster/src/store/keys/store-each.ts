@@ -1,7 +1,7 @@
 // Computes one page of results for `each`, which runs a query on every record in a key range. Any
-// host can do this: it lists the keys, checks the caller's permission for each key, and has the
-// keys' shards run the query. The shards are queried in rounds of a few shards each. ADR 116
-// explains the design.
+// host can compute a page. The host lists the keys, checks the caller's permission for each key,
+// and asks the keys' shards to run the query. It asks the shards in rounds, a few shards per round.
+// ADR 116 explains the design.
 import type { CallOptions, Clock, MaybePromise, ShardId } from '@quorate/core'
 import { checkTimeout } from '@quorate/core/internal'
 import { MOVED, isErrorResponse, linesOf, movedError, ownTurn } from '@quorate/runtime/internal'
@@ -20,13 +20,14 @@ import { listPage } from './store-keys.ts'
  */
 const PAGE_LENGTH_MAX = 1_048_576
 /**
- * The heap to reserve while a page is computed. It is larger than the page, because the last round
- * can return more results than fit, and results are held both as bytes and as strings.
+ * The heap to reserve while a page is computed. The reservation is larger than the page for two
+ * reasons: the last round can return more results than fit into the page, and results are held both
+ * as bytes and as strings.
  */
 const PAGE_HEAP_BYTES = 16 * PAGE_LENGTH_MAX
 /**
- * The fraction of the call's timeout that the permission checks may take, and also the fraction
- * that the queries may take. If either step takes longer, the page ends early.
+ * The permission checks may take this fraction of the call's timeout, and the queries may take the
+ * same fraction again. If either step takes longer, the page ends early.
  */
 const STEP_RATIO = 1 / 8
 const PARALLEL_SHARDS = 8
@@ -36,9 +37,9 @@ const PARALLEL_SHARDS = 8
  */
 const PARALLEL_KEYS = 512
 /**
- * The first round queries one shard for each `KEYS_PER_FIRST_SHARD` keys in the page. A large page
- * can safely start with more shards, because a client requests a large page only after the previous
- * page has shown that the query is fast.
+ * The first round queries one shard for each `KEYS_PER_FIRST_SHARD` keys in the page. It is safe to
+ * start a large page with more shards, because a client requests a large page only after the
+ * previous page has shown that the query is fast.
  */
 const KEYS_PER_FIRST_SHARD = 256
 const PARALLEL_PERMITS = 64
@@ -48,8 +49,9 @@ const PARALLEL_PERMITS = 64
  */
 const PERMITS_MS_MAX = 1
 /**
- * The minimum number of keys to list from each shard. An even share of the page could be too small,
- * because a custom partitioner may put all keys with the prefix into one shard.
+ * The minimum number of keys to list from each shard. Dividing the page size by the number of
+ * shards could give too few keys, because a custom partitioner may put all keys of the range into
+ * one shard.
  */
 const SHARD_KEYS_MIN = 128
 
@@ -94,8 +96,9 @@ export async function queryEach(
     return callBudgetOf(host).run({ ...call, ...left(), disconnection }, async () => {
       await ownTurn(clock)
       const page = eachPageOf(listed, await responsesTo(clock, stepMs, keys, serving, ask))
-      // Yield to the event loop before returning. A caller in this process parses the page and runs
-      // its loop as soon as this function returns, which would lengthen the current turn.
+      // Yield to the event loop before returning. A caller in this process parses and processes the
+      // page as soon as this function returns. Without the yield, that work and the work above
+      // would block the event loop in one stretch.
       await ownTurn(clock)
       return page
     })
@@ -105,7 +108,7 @@ export async function queryEach(
 /**
  * Builds the JSON of an `EachPage` from the listed keys and their responses. The page ends before
  * the first key whose response is missing or is an error. If the very first response is an error,
- * the page reports it as its `failure`.
+ * the page reports that error in its `failure` field.
  */
 export function eachPageOf(
   listed: StoreKeysPage,
@@ -134,9 +137,9 @@ export function eachPageOf(
 }
 
 /**
- * Checks the permission for the keys in order, and returns the leading keys that are permitted. It
- * stops at the first denied key, or after `stepMs`. If the very first key is denied, it throws that
- * error.
+ * Checks the permission for the keys in order, and returns the leading keys that are permitted. The
+ * checks stop at the first denied key, or after `stepMs`. If the very first key is denied, this
+ * function throws the error from `permit`.
  */
 async function permitted(
   clock: Clock,
@@ -165,9 +168,10 @@ async function permitted(
  * Runs the query on the keys' shards, and returns the responses in key order. A key that was not
  * queried has the response `undefined`, but the first key is always queried.
  *
- * A shard responds for only as many keys as fit its limits, so the work proceeds in rounds. Each
- * round asks the shards that hold the lowest keys still without a response. The first rounds ask
- * only a few shards, because the query may be slow or its results may be large.
+ * A shard limits the time and size of its reply, so it may answer only some of the keys that it was
+ * sent. The work therefore proceeds in rounds. Each round asks the shards that hold the lowest keys
+ * still without a response. The first rounds ask only a few shards, because the query may be slow
+ * or its results may be large.
  */
 async function responsesTo(
   clock: Clock,

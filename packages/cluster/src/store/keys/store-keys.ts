@@ -12,7 +12,10 @@ import { servingUnder } from '../store-access.ts'
 import type { ServingShards, StoreAccess } from '../store-access.ts'
 
 const PARALLEL_SHARDS = 16
-/** The heap to reserve for one shard's page of long keys, both as JSON and as parsed strings. */
+/**
+ * The heap bytes to reserve for one shard's page. They allow for long keys, held both as JSON text
+ * and as parsed strings.
+ */
 const SHARD_PAGE_BYTES = 524_288
 
 export async function listStoreKeys(
@@ -29,8 +32,8 @@ export async function listStoreKeys(
 /**
  * Fetches a page of keys from every shard, and merges them into one page.
  *
- * @param shardLimit - the number of keys to request from each shard. A value below `range.limit`
- *   saves fetching keys that the merge would discard, but may make the merged page shorter.
+ * @param shardLimit - the number of keys to request from each shard. With a value below
+ *   `range.limit`, fewer keys are fetched only to be discarded, but the merged page may be shorter.
  */
 export async function listPage(
   { cluster, exists }: StoreAccess,
@@ -68,7 +71,7 @@ export async function listPage(
 }
 
 /**
- * Merges two sorted pages. If a page has `next`, its shard has further keys that were not fetched.
+ * Merges two sorted pages. If a page has `next`, there are keys after `next` that were not fetched.
  * To avoid skipping those keys, the merged page does not go beyond the lower `next` of the two
  * pages.
  */

@@ -1,11 +1,12 @@
-// Keeps a history of the recently changed keys on one replica of a store with `perKey`, so that
-// only the queries subscribed to those keys need to run again.
+// Keeps a history of the recently changed keys on one replica of a store with `perKey`. With this
+// history, a subscribed query needs to run again only if its key has changed.
 //
 // The readers of the history are the hosts that have subscriptions. Each reader holds a cursor,
 // which consists of the history's ID and a position in the history. If a cursor belongs to another
-// history or is too old, the changes are unknown, and the reader runs all of its queries again.
-// That rule also covers failovers, replica moves, restarts, snapshots, restores and new store
-// versions, so these events need no special handling.
+// history or is too old, the reader cannot learn which keys have changed, and runs all of its
+// queries again. After a failover, replica move, restart, restore from a snapshot or backup, or new
+// store version, the reader finds a different history. These events therefore need no special
+// handling.
 import { encodeUtf8 } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
 
@@ -33,20 +34,22 @@ export class KeyChanges {
   /** The position of the cursor that was issued most recently. */
   #readUntil = 0
   /**
-   * The key that was added last, or `undefined` if a cursor has been issued since. It is used to
-   * skip duplicates, because a command reports its key once for each property that it changes.
+   * The key that was added last, or `undefined` if a cursor has been issued since then. `add` uses
+   * it to skip duplicates: a command that changes several properties of a record calls `add` for
+   * each of them.
    */
   #unreadKey: string | undefined
 
   /**
-   * @param newId - returns an ID that has no spaces and that no history of the shard has had before
+   * @param newId - returns a new history ID. The ID must not contain spaces, and must differ from
+   *   all earlier history IDs of the shard.
    */
   constructor(newId: () => string) {
     this.#newId = newId
   }
 
   /**
-   * Records that a key has changed. `undefined` means that any key may have changed, and ends the
+   * Records that a key has changed. Pass `undefined` if any key may have changed. That ends the
    * current history.
    */
   add(key: string | undefined): void {

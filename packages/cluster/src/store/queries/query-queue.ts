@@ -11,8 +11,8 @@ const PAGE_QUERIES_MAX = 512
 /** The size limit of a page, in characters. A longer query is sent in a page of its own. */
 const PAGE_LENGTH_MAX = 65_536
 /**
- * The initial timeout of a page. It doubles after each recent failure, up to `PAGE_MS_MAX`, because
- * the page may have failed only because its queries are slow.
+ * The initial timeout of a page. The timeout doubles with each page that has failed recently, up to
+ * `PAGE_MS_MAX`, because those pages may have failed only because their queries were slow.
  */
 const PAGE_MS_MIN = 4_000
 const PAGE_MS_MAX = 64_000
@@ -35,9 +35,9 @@ export class QueryQueue {
   readonly #clock: Clock
   readonly #send: Send
   /**
-   * The pending queries, grouped by user. The order of the users rotates after each page. A shard
-   * responds only to the first queries of a page if they are slow, so a user who always came first
-   * could starve the other users.
+   * The pending queries, grouped by user. After each page, the first user moves to the end. When
+   * queries are slow, a shard answers only the first few queries of a page. A user who always came
+   * first could therefore starve the other users.
    */
   readonly #queued = new Map<string, Set<Queued>>()
   #isSending = false

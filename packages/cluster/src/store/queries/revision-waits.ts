@@ -1,6 +1,7 @@
-// Implements the long polling with which a host that has subscriptions waits for changes to a
-// shard. The host sends the last revision that it knows, and this replica holds the request until
-// its state changes.
+// A host with subscriptions learns of a shard's changes by long polling a replica of the shard.
+// This file implements the replica's side. A revision is a value that changes whenever the shard's
+// state changes. The polling host sends the last revision that it knows, and the replica holds the
+// request until the revision changes.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -11,8 +12,8 @@ import { KeyChanges } from './key-changes.ts'
 import { protocolOf } from '../form-protocol.ts'
 
 /**
- * The maximum time for which a request is held. The host then polls again, and the new request
- * verifies that the replica can still reach a quorum.
+ * The maximum time for which a request is held. The polling host then sends a new request, which
+ * makes the replica verify again that it can reach a quorum.
  */
 export const HOLD_MS = 4_000
 
@@ -20,8 +21,8 @@ export const HOLD_MS = 4_000
 export interface RevisionReport {
   readonly host: NodeId
   /**
-   * A value that changes whenever the state changes. In a store with `perKey`, it is a cursor of
-   * {@link KeyChanges}.
+   * The current revision. In a store with `perKey`, it is a position in the history of changed keys
+   * that {@link KeyChanges} keeps.
    */
   readonly revision: number | string
   /**
@@ -59,16 +60,17 @@ export class RevisionWaits {
   }
 
   /**
-   * Responds with a {@link RevisionReport}. If the request names the current revision, the response
-   * waits for a change, for at most `HOLD_MS`. Otherwise it is sent at once.
+   * Responds with a {@link RevisionReport}. If the request names the current revision, this method
+   * first waits up to `HOLD_MS` for a change. Otherwise it responds at once.
    */
   async answer(request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const known = decodeUtf8(request)
     const isKnown = (): boolean => known === `${this.#revision()}`
     if (isKnown()) await this.#replica.readBarrier('quorum', options)
     if (isKnown()) {
-      // Release any requests that are still waiting at an older revision. They can exist because a
-      // large batch changes the revision some time before `onChange` fires.
+      // Release any requests that are still waiting at an older revision. There can be such
+      // requests because a large batch of commands changes the revision some time before `onChange`
+      // fires.
       if (this.#heldAt !== known) this.#wake()
       this.#heldAt = known
       await sleep(this.#clock, HOLD_MS, (this.#changed ??= new AbortController()).signal)

@@ -47,14 +47,15 @@ interface Shared {
   readonly subscribers: Set<Subscriber>
   /**
    * The subscribers that have not received their first result. That result must come from a run
-   * that started after they subscribed, so that it includes all earlier commands.
+   * that started after they subscribed, so that it reflects all commands that had completed by
+   * then.
    */
   readonly joining: Set<Subscriber>
   response: string
   isStale: boolean
   /**
-   * The run of the query that has not received a response yet. `joined` lists the subscribers that
-   * were in `joining` when the run began, and so may take its response as their first result.
+   * The current run of the query, until it receives a response. `joined` lists the subscribers that
+   * were in `joining` when the run began. They can use its response as their first result.
    */
   call?: { readonly query: string; readonly joined: readonly Subscriber[] } | undefined
   running: Promise<void> | undefined
@@ -165,9 +166,9 @@ export class ShardSubscriptions {
       try {
         const response = await queue.run(shared.share.user, call.query)
         if (response !== POSTPONED) return this.#publish(shared, response, call.joined)
-        // The shard has postponed the query because it is slow. Return instead of retrying in this
-        // loop, because the shard's other subscriptions wait until this method returns. `#refresh`
-        // then starts the retry.
+        // The shard has postponed the query because the query is slow. Return instead of retrying
+        // in this loop, because the shard's other subscriptions wait until this method returns.
+        // `#refresh` then starts the retry.
         return await sleep(clock, RETRY_MS, this.#closing.signal)
       } catch (error) {
         if (isPermanent(error)) return this.#fail(shared, error as Error)
@@ -202,9 +203,9 @@ export class ShardSubscriptions {
   }
 
   #remove(shared: Shared): void {
-    // If a run is pending, keep the query's memory charged; `#refresh` releases it when the run
-    // ends. Releasing it here would let a client fill the query queue without limit by subscribing
-    // and cancelling repeatedly.
+    // If a run is pending, the query must still count toward the memory limits. `#refresh` releases
+    // its memory when the run ends. Releasing the memory here would let a client fill the query
+    // queue without limit by subscribing and cancelling repeatedly.
     if (shared.running === undefined) shared.share.close()
     shared.subscribers.clear()
     shared.joining.clear()

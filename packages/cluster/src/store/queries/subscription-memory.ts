@@ -1,5 +1,6 @@
-// Enforces two memory limits on the subscriptions of a host. Each store has a fixed limit, and all
-// stores together may use only a fraction of the host's heap.
+// Enforces two memory limits on the query subscriptions of a host. The subscriptions of each store
+// have a fixed limit. The subscriptions of all stores together may use only a fraction of the
+// host's heap. Each limit is tracked by a pool, which counts the memory in use.
 import { QuorateError, fairPool } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
 import { memoryLimits, spareBytes } from '@quorate/core/internal'
@@ -33,7 +34,7 @@ export function memoryError({ store, heap }: SubscriptionMemory): QuorateError {
 
 /**
  * Tracks how much of both pools one subscribed query uses. Identical subscriptions share one
- * instance.
+ * instance of this class.
  */
 export class SubscriptionShare {
   readonly user: string
@@ -48,7 +49,8 @@ export class SubscriptionShare {
 
   /**
    * Charges `length` characters to the store's pool and `bytes` to the heap pool. Negative amounts
-   * release memory. If either pool is too full, charges nothing and returns `false`.
+   * release memory. If either pool lacks the space, this method charges nothing and returns
+   * `false`.
    */
   add(length: number, bytes: number = length): boolean {
     if (!addTo(this.#store, length)) return false

@@ -1,5 +1,5 @@
-// Turns subscriptions to one or more shards into an async iterator. It keeps only the latest
-// response of each shard.
+// Turns subscriptions to one or more shards into an async iterator. The iterator keeps only the
+// latest response of each shard.
 import { QuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, ShardId, Unsubscribe } from '@quorate/core'
 import { checkSignal, checkTimeout } from '@quorate/core/internal'
@@ -8,7 +8,7 @@ import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
 /** Receives the results of a subscribed query on one shard. Its methods must not throw. */
 export interface Subscriber {
-  /** Called with the query's current response, as JSON. It may equal the previous response. */
+  /** Called with the query's current response, as JSON. The response may be unchanged. */
   onResponse(response: string): void
   /** Called when an error ends the subscription. */
   onError(error: Error): void
@@ -26,19 +26,19 @@ export interface Watched<Result> {
   /** Aborted when the client closes. */
   readonly closed?: AbortSignal
   /**
-   * Called when a response is replaced while the iterator's consumer is still processing it. The
-   * old response stays in memory but no longer counts against the subscription's memory limit, so
-   * this callback lets the caller account for it.
+   * Called with a response that the iterator's consumer is still processing, when a newer response
+   * replaces it or the subscription fails. The old response stays in memory, but no longer counts
+   * against the subscription's memory limit. Use this callback to account for that memory.
    */
   readonly onOutdated?: ((response: string) => void) | undefined
-  /** Builds the value that the iterator yields from the latest response of each shard. */
+  /** Combines the latest responses of all shards into the value that the iterator yields. */
   read(responses: readonly string[]): Result
   subscribe(shard: ShardId, subscriber: Subscriber): Unsubscribe
 }
 
 /**
- * Returns the JSON text of the value in a response, without parsing it, or `undefined` if the
- * response has no value. If the response is an error, throws that error.
+ * Returns the value in a response as unparsed JSON, or `undefined` if the response has no value. If
+ * the response is an error, throws that error.
  */
 export function valueJsonOf(response: string): string | undefined {
   if (isErrorResponse(response)) parsedValueOf(response)

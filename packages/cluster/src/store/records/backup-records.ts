@@ -10,8 +10,9 @@ import type { BackupContents } from '../../backup/verify.ts'
 import { RECORDS } from '../section-import.ts'
 
 /**
- * The manifest `version` of a store with `perKey`. Such a store is normally recognized by its
- * record count, but backups of release 0.4.0 have no count, so this version is checked too.
+ * The `version` that a backup's manifest gives for a store with `perKey`. Such a store is normally
+ * recognized by the record count in the backup. Backups of release 0.4.0 have no record count, so
+ * there the store is recognized by this version.
  */
 const UNCOUNTED_FORMAT = 3
 
@@ -38,8 +39,9 @@ export async function recordsOfBackup(
     const message = `the backup has no records of store ${JSON.stringify(store)}; its stores with perKey are: ${stores.join(', ') || 'none'}`
     throw new QuorateError('INVALID_ARGUMENT', message)
   }
-  // First find out which snapshots are complete. If a host failed during the backup, its snapshot
-  // has no `end` marker and must be skipped. A newer snapshot of the same shard follows it.
+  // The backup holds a snapshot of each shard. First find out which snapshots are complete. If a
+  // host failed while sending a snapshot, that snapshot has no `end` marker and must be skipped. A
+  // newer snapshot of the same shard follows it.
   const hasEnded: boolean[] = []
   for await (const [type] of partsOf(backup, section)) {
     if (type === RECORDS.begin) hasEnded.push(false)
@@ -67,8 +69,8 @@ function storesWithRecords({ sections }: BackupContents): readonly string[] {
 }
 
 /**
- * Yields the entries of the named section. A backup can also contain interrupted attempts at
- * writing the section, which are skipped.
+ * Yields the entries of the named section. Each store has its own section in a backup. Interrupted
+ * attempts at writing the section are skipped.
  */
 async function* partsOf(
   { source, contents, job }: VerifiedBackup,

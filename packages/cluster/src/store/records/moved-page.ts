@@ -1,7 +1,8 @@
-// Lets an export of records continue after a reshard. An export always asks for the shards that
-// were serving when it began. If such a shard has been replaced, this file builds the shard's page
-// from the shards that have taken over its keys. The set of keys that belongs to a shard never
-// changes, so the export's cursor stays valid through any number of reshards.
+// Lets an export of records continue after a reshard. An export reads the records shard by shard,
+// in pages. It always asks for the shards that were serving when the export began. If such a shard
+// has been replaced, this file builds the requested page from the shards that have taken over its
+// keys. A given shard always covers the same keys, so the export's cursor stays valid through any
+// number of reshards.
 import type { ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
 import { servingShards, shardsIn } from '../../protocol/reshard.ts'
@@ -12,7 +13,7 @@ import { RECORD_BYTES_MAX } from './protocol.ts'
 import type { RecordPage } from './protocol.ts'
 
 /**
- * The size limit of a page, in characters. It is a third of the byte limit, because a character
+ * The size limit of a page, in characters. It is a third of `RECORD_BYTES_MAX`, because a character
  * takes up to 3 bytes in UTF-8. Only a page with a single record may be longer.
  */
 const PAGE_LENGTH_MAX = RECORD_BYTES_MAX / 3
@@ -21,8 +22,8 @@ const PAGE_LENGTH_MAX = RECORD_BYTES_MAX / 3
  * Returns a page of the records that belonged to the shard at `position`. A position is an index
  * into the list of serving shards, and that list changes with each step of a reshard.
  *
- * @param routing - the routing version at which the export began; `position` refers to the shards
- *   that were serving at that version
+ * @param routing - the routing version when the export began. This number grows with each step of a
+ *   reshard. `position` refers to the shards that were serving at that version.
  * @param read - reads a page from the shard that currently has the given position
  */
 export async function movedPage(
@@ -54,9 +55,9 @@ function servingAt(reshards: readonly Reshard[], routing: number): ShardId[] {
 }
 
 /**
- * Merges two pages, keeping only the keys that `isOwn` accepts. If a page has `next`, its shard has
- * further records that were not read. To avoid skipping those records, the merged page does not go
- * beyond the lower `next` of the two pages.
+ * Merges two pages, keeping only the keys that `isOwn` accepts. If a page has a `next` key, its
+ * shard may have unread records after that key. To avoid skipping those records, the merged page
+ * does not go beyond the lower `next` key of the two pages.
  */
 function merged(one: RecordPage, other: RecordPage, isOwn: (key: string) => boolean): RecordPage {
   let [next] = [one.next, other.next].filter((key) => key !== undefined).sort()

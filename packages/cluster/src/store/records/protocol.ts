@@ -1,13 +1,13 @@
-// The admin requests that read and write the records of a store with `perKey` directly, and their
-// responses. A client sends a request to any host, which passes it on to the leaders of the shards.
-// ADR 107 explains the design.
+// Defines the admin requests that directly read and write the records of a store with `perKey`, and
+// the responses to those requests. A client sends a request to any host, which passes it on to the
+// leaders of the shards. ADR 107 explains the design.
 import { QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { RecordDocument, WriteOutcome } from '@quorate/runtime/internal'
 
 /**
- * The maximum size of one record as JSON, in bytes. It is chosen so that a full page followed by a
- * record of this size still fits in one network frame.
+ * The maximum size of one record as JSON, in bytes. It is chosen so that a page of
+ * `RECORD_PAGE_BYTES` followed by a record of this size still fits in one network frame.
  */
 export const RECORD_BYTES_MAX = 8_000_000
 /**
@@ -28,8 +28,9 @@ export type RecordRequest =
       readonly after?: string | undefined
       readonly forEdit: boolean
       /**
-       * The routing version at which the export began, which determines the shard that `shard`
-       * refers to. It is absent if the store had never been resharded.
+       * The version of the store's mapping of keys to shards when the export began. A reshard
+       * changes that mapping, so this version determines which shard `shard` refers to. The field
+       * is absent if the store had never been resharded.
        */
       readonly routing?: number | undefined
     }
@@ -44,7 +45,10 @@ export type RecordRequest =
 
 export interface RecordPage {
   readonly documents: readonly RecordDocument[]
-  /** The keys whose records exceed {@link RECORD_BYTES_MAX}, and are left out. */
+  /**
+   * The keys whose records are left out of `documents` because they exceed
+   * {@link RECORD_BYTES_MAX}.
+   */
   readonly oversized: readonly string[]
   /** The value to pass as `after` to get the next page. It is absent on the last page. */
   readonly next?: string | undefined
@@ -55,8 +59,9 @@ interface RecordWrites {
   readonly outcomes: readonly WriteOutcome[]
   readonly growths: readonly (readonly [ShardId, bytes: number])[]
   /**
-   * The number of documents whose state has fields, but none of the fields of `perKey`. Such
-   * documents were probably exported from another store. Release 0.5.0 does not send this count.
+   * The number of documents whose state is not empty, but shares no field with the store's `perKey`
+   * option. Such documents were probably exported from another store. Hosts of release 0.5.0 do not
+   * send this count.
    */
   readonly unrelated?: number
 }

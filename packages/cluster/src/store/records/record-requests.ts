@@ -10,18 +10,18 @@ import type { RecordRequest } from './protocol.ts'
 /** An operator's direct access to the records of a custom store, as passed to `allowRecords`. */
 export interface StoreRecordAction {
   /**
-   * The kind of access. Deleting a record counts as a write, and the dry run of an import as a
-   * read.
+   * The kind of access. Deleting a record counts as a write, and the dry run of an import counts as
+   * a read.
    */
   readonly operation: 'read-records' | 'write-records'
   /** The name of the store. */
   readonly store: string
   /**
-   * The keys that the request reads or writes. The list is empty for an export, which has a
-   * `prefix`.
+   * The keys that the request reads or writes. The list is empty for an export, because an export
+   * selects its keys by `prefix`.
    */
   readonly keys: readonly string[]
-  /** The key prefix of an export; empty if it reads the whole store. */
+  /** The key prefix of an export; empty if the export reads the whole store. */
   readonly prefix?: string | undefined
 }
 

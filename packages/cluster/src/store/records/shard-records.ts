@@ -1,5 +1,5 @@
 // Handles admin requests that read and write the records of one shard. Reads do not run any of the
-// store's functions, so they work whichever store version a record has.
+// store's functions, so they also work on records that belong to another version of the store.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { EXPIRED, documentForCopy, documentForEdit, planWrites } from '@quorate/runtime/internal'

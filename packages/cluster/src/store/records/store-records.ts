@@ -1,5 +1,6 @@
-// Forwards an admin request about records from any host to the store's shards. The caller must
-// already have validated the request and checked its permissions.
+// Forwards an operator's request to read or write records to the shards of a store. This code can
+// run on any host. The caller must already have validated the request and checked the operator's
+// permissions.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
@@ -55,9 +56,9 @@ class RecordCall {
   }
 
   /**
-   * Reads one page of an export. `request.shard` is a position in the list of serving shards, and
-   * that list changes with each step of a reshard. `request.routing` therefore says which version
-   * of the list the position refers to.
+   * Reads one page of an export of the records. `request.shard` is an index into the list of the
+   * shards that serve the store's keys. That list changes with each step of a reshard, so
+   * `request.routing` says which version of the list the index refers to.
    */
   async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<RecordPage> {
     const { routes } = this.#store
@@ -92,9 +93,9 @@ class RecordCall {
 
   async #write(request: Writes): Promise<RecordResponses['write']> {
     const { spec, cluster, exists } = this.#store
-    // If the store's shards do not exist yet, plan a dry run against an empty local state. Sending
-    // the request would create the shards and fix their number, even if the imported file then
-    // turns out to be invalid.
+    // A `plan` request is the dry run of an import. If the store's shards do not exist yet, run it
+    // against an empty local state. Sending it to the shards would create them, and their number
+    // would then be set even if the imported file turned out to be invalid.
     const isUnused = request.op === 'plan' && !(await exists(this.#left()))
     const empty = isUnused ? new ProgramMachine(spec.program, cluster.host.clock) : undefined
     const outcomes: WriteOutcome[] = []
@@ -137,8 +138,8 @@ class RecordCall {
     shard: ShardId,
     request: RecordRequest,
   ): Promise<Response> {
-    // Send a write only once, because a retry could overwrite what a command has written in the
-    // meantime.
+    // Never retry a write, because the retry could overwrite what a command has written since the
+    // first attempt.
     const options = { ...this.#left(), once: request.op === 'write' }
     const message = tagged(TAGS.recordAdmin, toJson(request))
     return fromJson(await send(shard, message, options)) as Response
@@ -151,7 +152,7 @@ class RecordCall {
   }
 }
 
-/** Whether `state` and the `perKey` defaults each have fields, but have no field in common. */
+/** Whether `state` and the defaults in `perKey` are both non-empty, but share no field name. */
 function isUnrelated(state: object | null, perKey: object): boolean {
   const fields = Object.keys(perKey)
   if (state === null || Array.isArray(perKey) || fields.length === 0) return false

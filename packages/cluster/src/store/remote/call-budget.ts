@@ -1,22 +1,24 @@
-// Limits the heap memory that remote calls use on a host while they run. A limit on request size is
-// not enough, because parsed JSON can be thirty times as large as its text. A call that does not
-// fit the budget waits as unparsed bytes, which are stored outside the heap.
+// Limits the heap memory that remote calls use on a host while they run. This limit is called the
+// budget. A limit on request size alone is not enough, because parsed JSON can be thirty times as
+// large as its text. A call that does not fit the budget waits as unparsed bytes, which are stored
+// outside the heap.
 import { QuorateError, fairPool, offAbort, onAbort } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
 import { memoryLimits, spareBytes } from '@quorate/core/internal'
 
 /**
- * The estimated heap bytes for each byte of a call's JSON. The JSON text is copied three times: for
- * the session, for the batch and for the leader's queue. Each copy takes up to two bytes per
- * character.
+ * The estimated heap bytes for each byte of a call's JSON. The JSON text is copied three times:
+ * when the call passes through its session, when it joins a batch of calls, and when it is queued
+ * on the shard's leader. Each copy takes up to two bytes per character.
  */
 const TEXT_FACTOR = 6
 const CONTAINER_BYTES = 56
 const MEMBER_BYTES = 16
 const [BRACE, BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
 /**
- * The part of a call's timeout that is reserved for running the call. A call that is still waiting
- * for memory when only this much time is left is refused. At most half of the timeout is reserved.
+ * The minimum time that a call must have left to run. A call that is still waiting for memory is
+ * refused when only this much of its timeout remains. A call whose timeout is less than twice this
+ * value is refused after half of its timeout.
  */
 const RUN_MS = 2_000
 
@@ -30,7 +32,8 @@ interface PendingCall {
   readonly heapBytes?: number
   readonly timeoutMs: number
   /**
-   * Returns a signal that aborts when the caller disconnects. Called only if the call must wait.
+   * Returns a signal that aborts when the caller disconnects. This method is called only if the
+   * call must wait for memory.
    */
   disconnection(): AbortSignal
 }
@@ -76,8 +79,8 @@ export class CallBudget {
    */
   async run<T>(call: PendingCall, start: (timeoutMs: number) => Promise<T>): Promise<T> {
     const share = this.#pool.open(call.user)
-    // Reserve at most three quarters of the budget. Even the largest call can then run, and it
-    // leaves memory for small calls.
+    // Reserve at most three quarters of the budget. A call that is larger than the whole budget can
+    // then still run, and a quarter of the budget remains for small calls.
     const bytes = Math.min(
       call.heapBytes ?? heapBytesOf(call.json),
       Math.floor(0.75 * this.#pool.capacity),
@@ -141,8 +144,8 @@ function noMemory(): QuorateError {
 
 /**
  * Estimates the heap bytes that a call needs, from the length of its JSON and the number of
- * objects, arrays and commas. Braces, brackets and commas inside strings are counted too. That
- * overestimate can only make a call wait when it would have fit.
+ * objects, arrays and commas. Braces, brackets and commas inside strings are counted too. The
+ * estimate is then too high, which at worst makes a call wait unnecessarily.
  */
 function heapBytesOf(json: Uint8Array): number {
   let bytes = TEXT_FACTOR * json.length

@@ -10,11 +10,11 @@ import { malformed } from './untrusted.ts'
 const REQUEST_BYTES_MAX = 4_096
 const VERIFY_MS_MAX = 3_600_000
 
-/** An operator's request about the cluster, as passed to `allowCluster`. */
+/** An operator's request about the cluster, as passed to the `allowCluster` permission check. */
 export interface ClusterAction {
   /**
-   * `status`, or the method of `cluster.admin` that the request calls. Later releases may add
-   * operations.
+   * Either `'status'`, or the name of the `cluster.admin` method that the request calls. Later
+   * releases may add operations.
    */
   readonly operation:
     | 'status'
@@ -32,7 +32,7 @@ export interface ClusterAction {
     | 'forget'
   /**
    * Whether the request changes nothing. This is true only for `status` and `placement`. `verify`
-   * is not read-only, because it writes to every shard's log even if `restore` is false.
+   * is not read-only, because it writes to every shard's log even if its `restore` option is false.
    */
   readonly isReadOnly: boolean
   /** The host that is added, cordoned, drained or removed. */
@@ -40,27 +40,28 @@ export interface ClusterAction {
 }
 
 /**
- * An operation and its arguments. Each operation reads only the fields that it needs, and the
- * method of `cluster.admin` validates their values.
+ * An operation and its arguments. Each operation reads only the fields that it needs. Their values
+ * are validated by the `cluster.admin` method that the operation calls.
  */
 export interface ClusterRequest extends Pick<ClusterAction, 'operation' | 'host'> {
   /**
-   * The idempotency key of a change. It lets the client safely retry the change on another host.
+   * The idempotency key of a request that changes the cluster. It lets the client safely retry the
+   * request on another host.
    */
   readonly key?: string | undefined
   readonly address?: string | undefined
   /** The number of replicas for `setReplicas`, or the number of shards for `reshard`. */
   readonly count?: number | undefined
   /**
-   * The consensus algorithm for `setConsensus`, the store for `reshard`, or the kind or service for
-   * `forget`, such as `store-seats`.
+   * For `setConsensus`, the name of the consensus algorithm. For `reshard`, the name of the store.
+   * For `forget`, the name of the shard kind or service to remove, such as `store-seats`.
    */
   readonly name?: string | undefined
   readonly force?: boolean | undefined
   readonly restore?: boolean | undefined
   /**
-   * The timeout for verifying one store. It has a field of its own because it may exceed the
-   * maximum timeout of a request.
+   * The time that `verify` may spend on each store. The request's own timeout is not used for this,
+   * because that timeout has a maximum that may be too short.
    */
   readonly verifyMs?: number | undefined
 }

@@ -60,15 +60,17 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
   /** Client transport, such as `webSocketDialer()`. */
   readonly dialer: ClientDialer
   /**
-   * The client's token. A string works with an end-user port, and with a listener that uses
-   * `bearerTokens`. A function that returns a fresh token works only with an end-user port.
+   * The client's token. How you can pass it depends on the kind of port that you connect to.
    *
-   * The function runs for each new connection, and again before each token expires. If it throws,
-   * the client retries.
+   * An end-user port (the host option `endUsers`) asks for the token after the client has
+   * connected. It works with a string, or with a function that returns a fresh token. The function
+   * runs for each new connection, and again before each token expires. If the function throws, the
+   * client retries.
    *
-   * A string reaches a listener's `authenticate` function only outside a browser, and only if
-   * `dialer` is a `webSocketDialer` without the options `authorization` and `protocols`. In a
-   * browser, use `connectStore` of the package `quorate` instead.
+   * A listener with an `authenticate` function, such as `bearerTokens`, reads the token from the
+   * request that opens the connection. It works only with a string. `dialer` must then be a
+   * `webSocketDialer` that sets neither an `authorization` header nor `protocols`. To send a token
+   * to such a listener from a browser, use the `connectStore` of the package `quorate` instead.
    */
   readonly token?: string | (() => MaybePromise<string | null | undefined>) | undefined
   /**
@@ -105,7 +107,8 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
 export interface RemoteStore<Commands, Queries>
   extends StoreClient<Commands, Queries>, AsyncDisposable {
   /**
-   * Ends the subscriptions, waits up to a second for calls in flight, and disconnects. Idempotent.
+   * Ends the subscriptions, waits up to a second for calls in flight, and disconnects. Calling
+   * `close` more than once is safe.
    */
   close(options?: AbortOptions): Promise<void>
 }
@@ -132,9 +135,10 @@ const OPTIONS: OptionNames<RemoteStoreOptions> = {
  * @typeParam Queries - the queries of the store, by name
  * @typeParam Internal - the names of the internal commands and queries
  * @param definition The result of `defineStore`.
- * @param addresses The client addresses of one or more hosts.
+ * @param addresses The addresses at which one or more hosts accept clients.
  * @throws `NOT_SUPPORTED` if none of the given hosts runs the store.
- * @throws `INVALID_OPTIONS` if an option is invalid, or the hosts use another partitioner.
+ * @throws `INVALID_OPTIONS` if an option is invalid, or if the hosts use a different partitioner
+ *   than the client.
  * @throws `UNAUTHORIZED` if the hosts refuse the client.
  * @throws `UNAVAILABLE` if no host can be reached.
  * @throws `ABORTED` if `signal` is aborted.
@@ -215,8 +219,8 @@ export async function listStores(
 
 /**
  * Connects to a store by its name, without its definition. The client's `key` method works only if
- * `routesKeys` is set. Without that option, find a key's shard with `locate`, and call it with
- * `shard`.
+ * `routesKeys` is set. Without that option, get the number of a key's shard from the client's
+ * `locate` method, and pass that number to the client's `shard` method.
  */
 export async function connectByName(
   name: string,
@@ -364,9 +368,9 @@ export function remoteHosts(
 }
 
 /**
- * Turns the `MALFORMED` error with which an older host rejects a newer feature into
- * `NOT_SUPPORTED`, and rethrows any other error. The message "an unknown type" means that the host
- * lacks idempotency keys, and "an unknown kind" means that it lacks `each`.
+ * Rethrows the error of a call. An older host rejects a feature that it lacks with `MALFORMED`, and
+ * this function converts that error to `NOT_SUPPORTED`. The message "an unknown type" means that
+ * the host lacks idempotency keys, and "an unknown kind" means that it lacks the method `each`.
  */
 function explainOldHost(cause: QuorateError): never {
   const unknown = cause.code === 'MALFORMED' && /an unknown (type|kind)/.exec(cause.message)?.[1]

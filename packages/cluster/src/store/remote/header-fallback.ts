@@ -1,7 +1,9 @@
-// Finds out how a port expects the client's token. An end-user port asks for the token in a message
-// after the client has connected. A listener with its own `authenticate` function reads the token
-// from the `Authorization` header instead. A client that was given a token string does not know in
-// advance which kind of port it is dialing.
+// Finds out how a host's port expects the client's token. A client that was given a token string
+// does not know in advance which of two kinds of port it is dialing:
+//
+// - An end-user port accepts the connection, and then asks for the token in a message.
+// - A listener with its own `authenticate` function reads the token from the `Authorization` header
+//   of the connection request.
 import { isQuorateError } from '@quorate/core'
 import type { ClientDialer, Connection } from '@quorate/core'
 import { TOKEN_PROBE, tokenDialers } from '@quorate/core/internal'
@@ -20,8 +22,9 @@ export function signingIn(dialer: ClientDialer, token: unknown): ClientDialer {
 }
 
 /**
- * Returns a dialer that first connects without the `Authorization` header. The header is used if
- * that attempt fails, or if the port does not ask for the token in a message.
+ * Returns a dialer that first connects without the `Authorization` header. It connects again with
+ * the header if the first attempt fails, or if the port does not ask for the token in a message.
+ * With `needsRefusal`, a failure leads to the second attempt only if its code is `UNAUTHORIZED`.
  */
 export function withHeaderFallback({
   bare,
@@ -40,8 +43,8 @@ export function withHeaderFallback({
         const onFrame = (frame: Uint8Array): void => {
           needed ??= isTokenRequest(frame) ? bare : withHeader
           // The port's first frame shows which dialer it needs, so remember that dialer for this
-          // address. The exception is an end-user port that was reached with the header. The port
-          // itself needs no header, but a proxy in front of it may.
+          // address. However, remember nothing if an end-user port was reached with the header.
+          // Such a port does not need the header, but a proxy in front of the port might need it.
           if (dialer === bare || needed === withHeader) known.set(address, needed)
           if (dialer === withHeader || needed === bare) return handlers.onFrame(frame)
           // The port needs the header, but this connection was opened without it. Close the

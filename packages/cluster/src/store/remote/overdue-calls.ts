@@ -1,7 +1,7 @@
-// Avoids resending a call whose earlier attempt has timed out but is still pending on the
-// connection. The client's session retries a call after two seconds. On a slow link, each resent
-// copy would queue behind the previous copy. A retry therefore waits for the response to the
-// pending request instead.
+// Avoids resending the request of a call when the client retries the call. An attempt can time out
+// while its request is still pending on the connection. On a slow link, each resent copy would
+// queue behind the previous copy. A retry therefore waits for the response to the pending request
+// instead.
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { Reply } from '../../protocol/reply.ts'
@@ -9,7 +9,10 @@ import type { Attempts } from '../../rpc/call-spec.ts'
 import type { Link } from '../../rpc/link.ts'
 import type { StoreRequest, StoreWelcome } from './protocol.ts'
 
-/** How long a request stays pending after its timeout. The session retries within this time. */
+/**
+ * How long a request stays pending after its attempt has timed out. The client's pause between that
+ * timeout and the next attempt is shorter than this.
+ */
 const RETRY_WITHIN_MS = 1_000
 
 interface Call extends Attempts {
@@ -26,8 +29,8 @@ interface Call extends Attempts {
 export class OverdueCalls {
   readonly #clock: Clock
   /**
-   * The calls that have timed out, by `identityOf` their request, in the order in which they timed
-   * out.
+   * The calls whose attempt has timed out, in the order of their timeouts. The map's keys come from
+   * `identityOf`.
    */
   readonly #calls = new Map<string, Call>()
 
@@ -37,7 +40,7 @@ export class OverdueCalls {
 
   /**
    * Returns the connection on which an earlier attempt of `request` is pending, but only if that
-   * connection is still transferring a large frame.
+   * connection is in the middle of sending or receiving a large message.
    */
   transferring(request: StoreRequest): Call['link'] | undefined {
     const call = this.#calls.size === 0 ? undefined : this.#calls.get(identityOf(request))
@@ -45,8 +48,8 @@ export class OverdueCalls {
   }
 
   /**
-   * Sends a batch of commands or a query. After `respond` has reported a timeout, it may be called
-   * again with a late successful response.
+   * Sends a batch of commands or a query. `respond` can be called twice: first with a timeout
+   * error, and then with a successful response that has arrived late.
    */
   send(
     link: Link<StoreRequest, StoreWelcome>,
@@ -80,8 +83,9 @@ export class OverdueCalls {
 }
 
 /**
- * Returns a string that is equal only for the attempts of one call. The payload is unique, because
- * a command contains its session and sequence number, and a query contains its call ID.
+ * Returns a string that is the same for all attempts of one call, and differs between calls. The
+ * payload identifies the call, because a command contains its session and sequence number, and a
+ * query contains its call ID.
  */
 function identityOf({ shard, payload }: StoreRequest): string {
   return `${shard} ${decodeUtf8(payload)}`

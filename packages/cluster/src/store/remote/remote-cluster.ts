@@ -1,5 +1,5 @@
 // The client with which the command line administers a cluster that was created with
-// `createCluster`. The hosts serve its requests through `serveStores`.
+// `createCluster`. The hosts serve this client's requests through `serveStores`.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { shownAddress } from '@quorate/core/internal'
@@ -19,10 +19,10 @@ export interface RemoteCluster {
 }
 
 /**
- * Connects to the hosts that accept requests to administer the cluster, and skips other hosts.
+ * Connects to the cluster. Skips the hosts that do not accept administration requests.
  *
  * @throws QuorateError `NOT_SUPPORTED` if none of the given hosts accepts these requests.
- *   `details.isOldHost` is true if the reason is that the host runs release 0.6.0 or earlier.
+ *   `details.isOldHost` is true if the host named in the error runs release 0.6.0 or earlier.
  */
 export async function connectCluster(
   addresses: readonly string[],
@@ -52,7 +52,7 @@ export async function connectCluster(
     forget: (name, within) => change({ operation: 'forget', name }, within),
     async verify({ restore = true, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = {}) {
       // The host applies `timeoutMs` separately to reading the shard map and to verifying each
-      // store, so the request must allow for the sum.
+      // store, so the request's own timeout must be the sum of those timeouts.
       const { kinds = [] } = await admin.placement({ timeoutMs, signal })
       const within = { timeoutMs: (kinds.length + 1) * timeoutMs, signal }
       return ask({ operation: 'verify', restore, verifyMs: timeoutMs }, within)

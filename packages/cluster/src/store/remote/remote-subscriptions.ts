@@ -1,4 +1,4 @@
-// A remote client's subscriptions, which all share one stream to one host. After a temporary
+// Manages a remote client's subscriptions. They all share one stream to one host. After a temporary
 // failure of the stream, the client picks a host again and resends every subscription.
 import { ByteReader, ByteWriter } from '@quorate/core'
 import type { ShardId, Timer, Unsubscribe } from '@quorate/core'

@@ -1,5 +1,5 @@
-// Serves the custom stores of a host to remote clients, and tells them the addresses of the other
-// hosts.
+// Serves the custom stores of a host to remote clients, and tells those clients the addresses of
+// the other hosts.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type {
   AbortOptions,
@@ -60,16 +60,18 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    */
   readonly listener: ClientListener
   /**
-   * The address at which clients reach `listener`. Every host passes it on to its clients, so that
-   * they can fail over to this host.
+   * The address at which clients reach `listener`. Every host of the cluster gives this address to
+   * its own clients, so that those clients can fail over to this host.
    *
    * Only one server per host may set this option.
    */
   readonly advertise?: string | undefined
   /**
-   * Decides whether a client may perform an action. The function runs once for each request, and
-   * then for each call in the request, with the call's `name` and `key`. It also runs before each
-   * subscription result is sent.
+   * Decides whether a client may perform an action.
+   *
+   * A client's request can contain several calls of commands or queries. This function runs first
+   * for the request as a whole, and then for each call in it, with the call's `name` and `key`. It
+   * also runs before each subscription result is sent.
    *
    * Only `true` allows the action. Any other result refuses it with `UNAUTHORIZED`. If the function
    * throws a `QuorateError`, the client gets that error.
@@ -110,11 +112,12 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * `connection.identity`. The listener's `authenticate` function, such as `bearerTokens`, sets
    * that identity.
    *
-   * The command line expects the listener's path to be `/stores`. `cluster` must be the result of
-   * `createCluster`. A key-value store serves these requests through `serveKv` instead.
+   * The `quorate` command expects the listener's path to be `/stores`. This option requires
+   * `cluster` to be the result of `createCluster`. To serve these requests for a key-value store,
+   * use `serveKv` instead.
    *
-   * If this function allows `status`, an operator can connect and send these requests even if
-   * `allow` refuses the connection.
+   * If this function allows the `status` operation, an operator can connect and send these requests
+   * even if `allow` refuses the connection.
    *
    * @defaultValue These requests are refused.
    *
@@ -130,9 +133,11 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: ClusterAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
-   * Authorizes a client's action. The function runs once for each request, and then for each call
-   * in the request, with the call's `name` and `key`. It also runs before each subscription result
-   * is sent.
+   * Authorizes a client's action.
+   *
+   * A client's request can contain several calls of commands or queries. This function runs first
+   * for the request as a whole, and then for each call in it, with the call's `name` and `key`. It
+   * also runs before each subscription result is sent.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
@@ -146,7 +151,8 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
   /**
    * Whether `allow` or `authorize` also runs for each call in a request, with its `name` and `key`.
    *
-   * With `false`, the function runs once per request and never gets a name or key.
+   * With `false`, `allow` or `authorize` runs only for the request as a whole, and never gets a
+   * name or key.
    *
    * @defaultValue `true`
    */
@@ -267,8 +273,8 @@ export async function startServer(
 }
 
 /**
- * Validates the options and creates the server's context. `of` names the calling function in error
- * messages.
+ * Validates the options and creates the server's context. `of` is the name of the calling function,
+ * for use in error messages.
  */
 export function contextOf(of: string, options: ServeStoresOptions<unknown>): ServerContext {
   const { stores, listener, advertise = '', authorizeCalls = true } = options

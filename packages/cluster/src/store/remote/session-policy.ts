@@ -1,10 +1,14 @@
-// Hooks with which a server restricts a connection further than its permissions do. End-user ports
-// use them to enforce per-user limits and to hide details of the cluster.
+// Defines hooks that let a server restrict a client's connection beyond the usual permission
+// checks. Ports that serve an application's end users use these hooks to enforce per-user limits
+// and to hide details of the cluster.
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import type { ReplyError } from '../../protocol/reply.ts'
 import type { StoreRequest, StoreWelcome } from './protocol.ts'
 
-/** The hooks of one connection. `admit`, `openSession` and `subscribe` refuse by throwing. */
+/**
+ * The hooks of one connection. To refuse a client's action, `admit`, `openSession` and `subscribe`
+ * throw an error.
+ */
 export interface SessionPolicy {
   /** The maximum number of bytes that the user may store in one shard. */
   readonly bytesMax: number | undefined
@@ -17,13 +21,14 @@ export interface SessionPolicy {
   subscribe(query: string): Unsubscribe
   /** Called when this host has failed to reach the shard of a call or subscription. */
   onStall(): void
-  /** Removes what the client must not see from the host's handshake response. */
+  /** Returns the host's handshake response without the details that the client must not see. */
   welcome(welcome: StoreWelcome): StoreWelcome
-  /** Removes what the client must not see from the error of a failed request. */
+  /** Returns the error of a failed request without the details that the client must not see. */
   error(error: ReplyError): ReplyError
   /**
-   * Removes what the client must not see from the response of a command or query. `isFromCluster`
-   * is true if the response is an error that Quorate raised instead of running the function.
+   * Returns the response of a command or query without the details that the client must not see.
+   * `isFromCluster` is true if the response is an error from Quorate itself, not from the command
+   * or query.
    */
   response(response: string, isFromCluster?: boolean): string
 }

@@ -11,8 +11,9 @@ import type { SessionPolicy } from './session-policy.ts'
 import type { Target } from './untrusted.ts'
 
 /**
- * The maximum number of error responses for refused subscriptions that may wait for a client to
- * read them. They need a limit of their own, because no memory pool counts them.
+ * A refused subscription gets an error response, which is queued until the client reads it. This is
+ * the maximum number of such queued responses. They need a limit of their own, because they do not
+ * count toward any of the host's memory limits.
  */
 const REFUSALS_MAX = 8_192
 
@@ -23,9 +24,10 @@ const REFUSALS_MAX = 8_192
 type Verdicts = ReadonlyMap<string, Target | string>
 
 /**
- * The state that a connection's `StoreSession` shares with its stream. The stream's methods are
- * synchronous, so they cannot wait for authorization. The session therefore authorizes new
- * subscriptions before it calls the stream, and authorizes outgoing results afterwards.
+ * The state that a stream shares with its session, the `StoreSession` that serves the client's
+ * connection. The stream's methods are synchronous, so they cannot wait for authorization. The
+ * session therefore authorizes new subscriptions before it calls the stream, and authorizes
+ * outgoing results afterwards.
  */
 export interface Watcher extends StreamSender {
   readonly gateway: StoreGateway
@@ -34,8 +36,8 @@ export interface Watcher extends StreamSender {
   /** The authorization results for the client message that the stream is handling. */
   verdicts: Verdicts | undefined
   /**
-   * The queries whose results `pull` has put into the outgoing message. The session authorizes them
-   * again before it sends the message.
+   * The queries whose results `SubscriptionStream.pull` has put into the outgoing message. The
+   * session authorizes these queries again before it sends the message.
    */
   readonly pulled: Target[]
 }
@@ -56,8 +58,8 @@ export async function verdictsOn(
       await authorize(target)
       verdicts.set(query, target)
     } catch (error) {
-      // Fail the whole request on a temporary or unexpected error, instead of refusing the
-      // subscription. After a temporary error, the client opens the stream again.
+      // If the error is temporary or unexpected, fail the whole request instead of refusing only
+      // this subscription. After a temporary error, the client opens the stream again.
       if (!isQuorateError(error) || error.retryable) throw error
       if (++refusals > REFUSALS_MAX) throw tooManyRefusals()
       verdicts.set(query, errorResponse(error))
@@ -117,7 +119,8 @@ export class SubscriptionStream implements StreamHandler {
       this.#stream.notify()
     }
     const onResponse = (response: string): void => respond(response, false)
-    // Closing the stream makes the client continue on another host.
+    // This host cannot reach the subscription's shard. Close the stream, so that the client
+    // continues on another host.
     const onStall = (): void => {
       this.#stream.close()
       policy?.onStall()

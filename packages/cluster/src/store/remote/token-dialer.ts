@@ -1,5 +1,6 @@
-// Sends the client's token whenever an end-user port requests it. Renewing a token does not
-// interrupt calls or subscriptions.
+// Sends the client's authentication token whenever the host requests it. A host makes such requests
+// on its port for end users: first when the client connects, and again before each token expires.
+// Renewing a token does not interrupt calls or subscriptions.
 import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Connection, Logger, MaybePromise } from '@quorate/core'
 import { TOKEN_BYTES_MAX, isTokenRequest, tokenFrame } from './token-frames.ts'
@@ -22,7 +23,8 @@ export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logg
       }
       const onFrame = (frame: Uint8Array): void => {
         if (!isTokenRequest(frame)) return handlers.onFrame(frame)
-        // Only log a failure, because the host repeats its request until the current token expires.
+        // If no token can be sent, logging the error is enough. The host repeats its request until
+        // the current token expires.
         respond().catch((error: unknown) => logger.warn({ error }, 'the token was not renewed'))
       }
       const onClose = (reason: string): void => handlers.onClose(reason)
@@ -34,8 +36,8 @@ export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logg
 
 /**
  * Calls `getToken` and validates the result. If `getToken` throws, the device may merely be
- * offline, so the error is `UNAVAILABLE` and the client retries. If it returns no token, the user
- * has signed out, so the error is `UNAUTHORIZED`.
+ * offline, so this function throws `UNAVAILABLE` and the client retries. If `getToken` returns no
+ * token, the user has signed out, so this function throws `UNAUTHORIZED`.
  */
 async function freshToken(getToken: GetToken): Promise<string> {
   let token: unknown

@@ -1,14 +1,18 @@
-// The frames with which an end-user port gets a client's token. The host requests a token after the
-// client's first frame, and again before each token expires. The host decides when to renew,
-// because a browser's clock may be wrong and the timers of a background tab are throttled.
+// An end-user port is a host's port for the application's users, who sign in with tokens. This file
+// defines the frames with which the host requests a token and the client sends one.
+//
+// The host requests a token after the client's first frame, and again before each token expires.
+// The host decides when to renew, because a browser's clock may be wrong and the timers of a
+// background tab are throttled.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { errorReply, okReply } from '../../protocol/reply.ts'
 import { FrameBuilder, MESSAGE_RECORD, WELCOME_RECORD, eachReply } from '../../rpc/frames.ts'
 
 export const TOKEN_BYTES_MAX = 16_384
 /**
- * The first bytes of a token frame. They encode a record of length zero, which a frame of requests
- * never contains, so the host can tell the two kinds of frame apart.
+ * The first bytes of a frame that carries a token. An ordinary frame is a sequence of records, each
+ * of which starts with its length. These bytes encode a length of zero, which never occurs in an
+ * ordinary frame, so the host can tell the two kinds of frame apart.
  */
 const TOKEN_PREFIX = '\0\0\0\0'
 const REQUEST_BYTES_MAX = 128

@@ -1,13 +1,14 @@
-// Keeps the commands of one client in call order while a reshard moves their keys.
+// Keeps the commands of one client in call order while a reshard moves keys to new shards. The
+// reshard changes the routes, which map each key to its shard.
 //
 // The commands that the client has in flight to one shard form a lane. A command stays in its lane
 // until the shard responds, because only that shard knows whether the command has run.
 //
-// A reshard seals an old shard, which from then on refuses all commands. When the client learns of
-// this, it closes the shard's lane. A closed lane holds back the refused commands, and also new
-// commands for the same shard. Once no command is in flight to the old shard and newer routes are
-// known, the held commands are sent to their new shards in call order. If each refused command were
-// resent immediately, a later command could overtake an earlier command.
+// A reshard seals an old shard, which from then on refuses all commands. When the client learns
+// that a shard is sealed, the client closes that shard's lane. A closed lane holds back the refused
+// commands, and also new commands for the same shard. Once no command is in flight to the old shard
+// and newer routes are known, the held commands are sent to their new shards in call order. If each
+// refused command were resent immediately, a later command could overtake an earlier command.
 import { abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId, Unsubscribe } from '@quorate/core'
 import { isMovedError } from '@quorate/runtime/internal'
@@ -21,7 +22,10 @@ type Send = (shard: ShardId, options: CallOptions) => Promise<unknown>
 interface Command {
   readonly number: number
   readonly key: string
-  /** The key's shard according to the store's partitioner. It applies while no reshard is known. */
+  /**
+   * The key's shard according to the store's partitioner. The command goes to this shard as long as
+   * the client knows of no reshard.
+   */
   readonly firstShard: ShardId
   readonly options: CallOptions
   readonly untilMs: number
@@ -33,14 +37,14 @@ interface Command {
 /** The commands that are in flight to one shard, or held back because that shard was sealed. */
 interface Lane {
   readonly shard: ShardId
-  /** The routes (the mapping of keys to shards) that were used for the lane's latest command. */
+  /** The routes that were used for the lane's latest command. */
   layouts: Layouts | undefined
   pending: number
   /** The held commands, each with the function that removes its timer and abort listener. */
   readonly held: Map<Command, Unsubscribe>
   /**
-   * The routes that were used for the commands that the shard refused. The lane holds its commands
-   * until the current routes are not in this set.
+   * The routes with which the refused commands were sent. These routes are outdated, so the lane
+   * holds its commands until the client has learned routes that are not in this set.
    */
   readonly refused: Set<Layouts | undefined>
   isLearning: boolean
@@ -50,8 +54,9 @@ export class CommandLanes {
   readonly #routes: KeyRoutes
   readonly #open = new Map<ShardId, Lane>()
   /**
-   * The closed lanes, oldest shard first. After several reshards, a key can match several lanes. A
-   * new command must join the oldest of them, where the key's earlier commands are held.
+   * The closed lanes, oldest shard first. After several reshards, more than one of these shards may
+   * have held the same key. A new command for that key must join the lane of the oldest such shard,
+   * because the key's earlier commands are held there.
    */
   #closed: readonly Lane[] = []
   #layouts: Layouts | undefined

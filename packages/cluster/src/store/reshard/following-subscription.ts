@@ -1,5 +1,5 @@
-// A subscription to one key that moves to the key's new shard after a reshard, without the
-// subscriber noticing.
+// Keeps a subscription to one key working during a reshard, which moves the keys to new shards. The
+// subscription switches to the key's new shard, and the subscriber does not notice.
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { MOVED } from '@quorate/runtime/internal'
 import type { Layouts } from '../../routing/layouts.ts'
@@ -7,15 +7,15 @@ import type { Subscriber } from '../queries/watch-results.ts'
 import type { KeyRoutes } from './routes.ts'
 
 /**
- * How many times the host polls for the key's new shard before it reports a stall, which makes a
- * remote client try another host. Each poll takes about a second.
+ * How many times this host polls for the key's new shard before it calls the subscriber's
+ * `onStall`. A remote client then tries another host. Each poll takes up to about a second.
  */
 const STALLED_AFTER_POLLS = 3
 
 /**
- * Subscribes on the key's current shard, and subscribes again on the new shard whenever the
- * response is `MOVED`. The new shard starts with the old shard's final state, so the subscriber
- * never gets an older result after a newer result.
+ * Subscribes on the key's current shard, and subscribes again on the new shard whenever the old
+ * shard responds with `MOVED`. The new shard starts with the old shard's final state, so the
+ * subscriber never gets an older result after a newer result.
  */
 export function subscribeFollowing(
   routes: KeyRoutes,

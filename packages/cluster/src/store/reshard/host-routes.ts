@@ -14,9 +14,10 @@ import type { KeyRoutes } from './routes.ts'
 const RELEARN_MS = 1_000
 
 /**
- * A host's routes for one store. The routes identify shards as clients do: the store's original
- * shards are numbered from 0, whereas a shard that a reshard has added keeps its cluster-wide
- * number from the shard map.
+ * Finds the shard for each key of one store. Shards have two kinds of numbers. The shard map
+ * numbers the shards of all stores in one cluster-wide range. This class uses the same numbers as
+ * clients: the store's original shards are numbered from 0, and a shard that a reshard has added
+ * has its cluster-wide number.
  */
 export class HostRoutes implements KeyRoutes {
   readonly clock: Clock
@@ -50,13 +51,13 @@ export class HostRoutes implements KeyRoutes {
     return (this.#relearning ??= this.#poll().finally(() => (this.#relearning = undefined)))
   }
 
-  /** Converts a shard's number in the routes to its number in the shard map. */
+  /** Converts the number that clients use for a shard to its number in the shard map. */
   numberOf(shard: ShardId): ShardId {
     this.layouts()
     return isSetShard(shard) ? shard : this.#first + shard
   }
 
-  /** Whether a reshard of this store has created the set of shards whose ID is `set`. */
+  /** Whether the shard set with the ID `set` was created by a reshard of this store. */
   isAdded(set: number): boolean {
     return this.layouts()?.reshards.some(({ to }) => isInLayout(to, shardNumber(set, 0))) === true
   }

@@ -1,4 +1,5 @@
-// Checks whether a custom store can be resharded, as far as one host knows.
+// Checks whether a custom store can be resharded. The check uses only what this host knows: the
+// store's definition and the local replicas of its shards.
 import type { ReshardCheck } from '../../protocol/admin.ts'
 import { reshardableHash } from '../../routing/layouts.ts'
 import { protocolOf } from '../form-protocol.ts'

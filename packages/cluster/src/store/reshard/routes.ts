@@ -1,6 +1,6 @@
-// Lets the callers of a store with `perKey` follow a reshard. A reshard seals each old shard, which
-// from then on refuses all requests. The caller then fetches newer routes (the mapping of keys to
-// shards), and retries on the new shard.
+// Lets the callers of a store with `perKey` follow a reshard, which moves the keys to new shards. A
+// reshard seals each old shard, and a sealed shard refuses all requests. A refused caller fetches
+// newer routes (the mapping of keys to shards), and retries on the new shard.
 import { QuorateError, abortError } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
 import { isMovedError, within } from '@quorate/runtime/internal'
@@ -8,8 +8,8 @@ import type { Layouts } from '../../routing/layouts.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
 /**
- * The routes of one store, as a host or a remote client knows them. In these routes, the store's
- * original shards are numbered from 0.
+ * The routes of one store, as a host or a remote client knows them. The shards that the store had
+ * before its first reshard have ids that start at 0.
  */
 export interface KeyRoutes {
   readonly clock: Clock

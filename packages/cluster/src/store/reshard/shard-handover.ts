@@ -1,9 +1,10 @@
-// Moves records out of or into one replica of a store with `perKey` during a reshard. The leader of
-// the shard map coordinates the reshard, and this module handles its requests.
+// During a reshard, moves records out of or into one replica of a shard. Only a store that is
+// defined with `perKey` has records. The reshard's coordinator is the host that leads the cluster's
+// shard map, and this module handles the coordinator's requests.
 //
 // The coordinator reads an old shard's records page by page through a feed (`RecordFeed`), and
-// writes them to the new shards. It also seals the old shard, which permanently stops that shard
-// from serving calls.
+// writes them to the new shards. The coordinator also seals the old shard. A sealed shard never
+// serves calls again.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -13,7 +14,10 @@ import { decodeWithData, encodeAnswerJson, encodeWithData } from '../../protocol
 import type { FeedPosition, HandoverRequest, RecordPage } from '../../protocol/record-handover.ts'
 import { tableOf } from '../../routing/layouts.ts'
 
-/** A feed that is not read for this long is closed, on the assumption that its copy has failed. */
+/**
+ * A feed that is not read for this long is closed, on the assumption that the attempt to copy the
+ * shard has failed.
+ */
 const IDLE_MS = 3_600_000
 const PAGE_LENGTH_MAX = 262_144
 
@@ -51,8 +55,8 @@ export class ShardHandover {
       if (stage !== 'cleared') return
       stop()
       this.close()
-      // The sealed shard's records have been deleted. Take a snapshot now, because they stay on
-      // disk until the next snapshot.
+      // The sealed shard's records have been deleted from its state, but they stay on disk until
+      // the next snapshot. Take that snapshot now to free the space.
       host.clock.defer(() => void replica.takeSnapshot().catch(() => {}))
     })
   }
@@ -70,7 +74,7 @@ export class ShardHandover {
       await this.#replica.readBarrier('quorum', options)
     const loading = request.op === 'read' ? this.#feed?.records.loading : undefined
     // Wait until the feed has loaded its next keys from disk. If loading fails because the shard's
-    // state was replaced, as by a snapshot, `#read` reports that below.
+    // state was replaced, for example by a snapshot, the call of `#read` below reports the failure.
     if (loading !== undefined) await loading.catch(() => {})
     while (machine.applying !== undefined) await machine.applying
     if (request.op === 'stage') return encodeAnswerJson(machine.handover?.stage ?? 'serving')
@@ -78,8 +82,8 @@ export class ShardHandover {
   }
 
   /**
-   * Checking the shard after the read is enough. A seal is permanent, so a shard that is not sealed
-   * after the read was not sealed during the read either.
+   * Checks the shard's stage only after the read. That is enough because sealing is permanent: a
+   * shard that is not sealed after the read was not sealed during the read either.
    */
   readonly whileServing: WhileServing = async (read) => {
     const response = await read
@@ -96,10 +100,11 @@ export class ShardHandover {
   }
 
   /**
-   * Fills in an `own` entry, the log entry that makes a new shard start serving. Its field
-   * `declared` holds the store version and initial state that the old shards reported. An entry
-   * without `copy` comes from a forced recovery, after which the old shards may be gone. If such an
-   * entry lacks `declared`, the field is taken from this host's definition of the store.
+   * Adds a missing `declared` field to an `own` entry, the log entry that makes a new shard start
+   * serving. `declared` normally holds the store version and initial state that the old shards
+   * reported. After a forced recovery from the loss of a quorum, the old shards may be gone, and
+   * the entry has no `copy` field. Only in that case is a missing `declared` taken from this host's
+   * definition of the store.
    */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry

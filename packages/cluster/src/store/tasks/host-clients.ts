@@ -1,4 +1,5 @@
-// Keeps a client for each store that a host runs. A task gets these clients from `this.use`.
+// Keeps a client for each store that a host runs. A task function gets one of these clients by
+// calling `this.use`.
 import { QuorateError } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { specOf } from '../spec.ts'

@@ -3,7 +3,7 @@
 //
 // A store's definition does not list its outcome commands, so they are found in two ways. At
 // startup, the source code of the commands is searched for string literals after `done:` and
-// `failed:`. Any other outcome command is found when a task that names it starts.
+// `failed:`. An outcome command that this search misses is found when one of its tasks starts.
 import type { Logger } from '@quorate/core'
 import type { StoreSpec } from '../spec.ts'
 
@@ -14,8 +14,8 @@ type Gateway = { readonly spec: StoreSpec }
 const served = new WeakMap<Gateway, { readonly logger: Logger; readonly seen: Set<string> }>()
 
 /**
- * Enables the warning for a store, and scans the source of its commands. Call this function when
- * the store is opened to end users.
+ * Enables the warning for a store, and scans the source code of its commands. Call this function
+ * when the host starts to let end users call the store.
  */
 export function watchOutcomeCommands(gateway: Gateway, logger: Logger): void {
   served.set(gateway, { logger, seen: new Set() })

@@ -1,6 +1,7 @@
-// Sends the state changes of tasks, such as a start or an outcome, to the leader of each task's
-// shard. If a reshard has moved a task's record, `follow` sends the change to the record's new
-// shard.
+// Sends requests that change the state of a task, for example to start it or to record its outcome.
+// `submit` sends requests to the leader of one shard. If a reshard has moved that shard's records,
+// each response is `MOVED`. The caller can then use `follow`, which sends a request to the shard
+// that now holds the task's key.
 import type { CallOptions, ShardId } from '@quorate/core'
 import { MOVED, isMovedError, linesOf } from '@quorate/runtime/internal'
 import { followingMoves } from '../reshard/routes.ts'

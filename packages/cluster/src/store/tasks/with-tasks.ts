@@ -1,5 +1,5 @@
-// Attaches the implementations of a store's tasks to its definition. Only hosts need them, so they
-// are kept out of the definition that clients import.
+// Attaches the implementations of a store's tasks to the store's definition. Only hosts need the
+// implementations, so they are kept out of the definition that clients import.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { SPAN_KINDS, inSpan } from '../tracing/spans.ts'
@@ -18,13 +18,14 @@ export interface TaskContext {
    * A UUID that is the same in all attempts of the task. Pass it to the service that the task
    * calls, so that the service can recognize a retry.
    *
-   * The key stays the same after a backup is restored. That includes a task that a timer or a
-   * `done` or `failed` command starts again with the same arguments.
+   * A task that runs again after a backup is restored keeps its key. The same holds for a task that
+   * a restored timer, or the `done` or `failed` command of a restored task, starts again with the
+   * same arguments.
    */
   readonly idempotencyKey: string
   /**
-   * Aborts when the task is cancelled, the attempt times out, the host closes, or the host loses
-   * its lease on the task, which lets another host run it.
+   * Aborts when the task is cancelled, the attempt times out, or the host closes. It also aborts
+   * when the host loses its lease, which is the exclusive right to run the task.
    *
    * After the abort, the result or error of the task function is ignored.
    */
@@ -36,7 +37,7 @@ export interface TaskContext {
   /** `this.user` of the command that started the task. */
   readonly user: string | undefined
   /**
-   * Returns this host's client for a store, including its internal commands.
+   * Returns this host's client for a store. The client can also call the store's internal commands.
    *
    * @typeParam Definition - the result of `defineStore`
    * @throws `INVALID_ARGUMENT` if the host does not run the store.
@@ -45,12 +46,12 @@ export interface TaskContext {
 }
 
 /**
- * The {@link TaskContext} that hosts pass to a task. The clients that its `use` returns also have
- * the method `each`.
+ * The {@link TaskContext} that hosts pass to a task. It differs only in that `use` returns clients
+ * that also have the method `each`.
  */
 export interface HostTaskContext extends TaskContext {
   /**
-   * Returns this host's client for a store, including its internal commands.
+   * Returns this host's client for a store. The client can also call the store's internal commands.
    *
    * @typeParam Definition - the result of `defineStore`
    * @throws `INVALID_ARGUMENT` if the host does not run the store.
@@ -83,11 +84,11 @@ export interface WithTasksOptions {
    */
   readonly concurrencyByName?: Readonly<Record<string, number>> | undefined
   /**
-   * An OpenTelemetry tracer. Each attempt of these tasks then has an active span, in a trace of its
-   * own.
+   * An OpenTelemetry tracer. If it is given, each attempt of a task runs in an active span that
+   * starts a new trace.
    *
-   * The attribute `messaging.message.id` is the task's `idempotencyKey`, which all of its attempts
-   * share.
+   * The span's attribute `messaging.message.id` is the task's `idempotencyKey`, so it is the same
+   * for all attempts of the task.
    *
    * @defaultValue No spans.
    */
@@ -98,8 +99,8 @@ export interface WithTasksOptions {
  * Adds task functions to a store's definition, and returns the new definition for hosts to run.
  * Commands start these functions with `this.task`.
  *
- * A task function runs at least once. If it throws an `ApplicationError`, the task fails. After any
- * other error, the function is retried with backoff.
+ * A task function runs at least once. If it throws an `ApplicationError`, the task fails without a
+ * retry. After any other error, the function is retried with backoff.
  *
  * @typeParam Definition - the result of `defineStore`
  * @param definition The result of `defineStore`.

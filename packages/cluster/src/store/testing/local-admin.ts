@@ -36,8 +36,9 @@ export function localAdmin(store: LocalStore, clock: Clock): AdminLink {
 
 async function answer(store: LocalStore, shard: ShardId, request: Uint8Array): Promise<Uint8Array> {
   const [tag, body] = [request[0], request.subarray(1)]
-  // Do not create an unused shard just to list its timers. A later `upgrade` would migrate that
-  // shard although the test has never used it.
+  // A test store creates each shard on first use. Do not create a shard just to list its timers.
+  // Otherwise the test store's `upgrade` method would later migrate a shard that the test has never
+  // used.
   if (tag === TAGS.listTimers && !store.shards.has(shard)) return toJson({ rows: [] })
   const local = store.programOf(shard)
   const submit = async (lines: readonly string[]): Promise<string[]> =>

@@ -1,4 +1,5 @@
-// The in-memory shards of one store in `testStore`, and the clients that call them directly.
+// Implements one store for the test helper `testStore`. The shards are kept in memory, and the
+// clients call them directly instead of over a network.
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AGAIN, LocalProgram, refuseInternal, sizeOver } from '@quorate/runtime/internal'
@@ -28,8 +29,8 @@ export class LocalStore {
   }
 
   /**
-   * Returns a client that behaves like the remote client of `user`. Without `user`, it behaves like
-   * a host's own client, which may call internal functions.
+   * Returns a client that behaves like the remote client of `user`. Without `user`, the client
+   * behaves like a host's own client, which may call internal commands and queries.
    */
   clientOf(user?: string): ShardCalls {
     const { clock, random } = this.#context

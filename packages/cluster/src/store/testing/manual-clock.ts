@@ -1,5 +1,5 @@
-// A clock that moves only when a test sets it. It uses no platform timer, so fake timers do not
-// affect it.
+// A clock that moves only when a test sets it. It uses no platform timer, so a test framework's
+// fake timers do not affect it.
 import type { Clock, Timer } from '@quorate/core'
 
 export class ManualClock implements Clock {

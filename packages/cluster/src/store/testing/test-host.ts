@@ -11,8 +11,8 @@ import { ManualClock } from './manual-clock.ts'
 
 /**
  * The maximum number of times that due timers and tasks are run while the clock stands still.
- * Timers or tasks that start each other endlessly would never yield to the event loop, so the test
- * runner's timeout could not stop them.
+ * Without this limit, timers or tasks could start each other endlessly. They would never yield to
+ * the event loop, so the test runner's timeout could not stop them.
  */
 const ROUNDS_PER_INSTANT_MAX = 2_000
 /** A real-time clock. It is created at import, before a test can install fake timers. */
@@ -72,9 +72,9 @@ export class TestHost {
   }
 
   /**
-   * Returns the store that a task has requested with `this.use`. A missing store is also recorded
-   * as a failure of the test. If the error only reached the task, the task's retries and its
-   * `failed` command would hide the mistake.
+   * Returns the store that a task has requested with `this.use`. If the test does not run that
+   * store, this method throws, and also records the error as a failure of the test. If only the
+   * task got the error, the task's retries and failure handling would hide the mistake.
    */
   #storeForTask(definition: StoreDefinition): LocalStore {
     try {
@@ -108,9 +108,9 @@ export class TestHost {
 
   /**
    * Waits for the running task attempts, for at most `taskWaitMs` of real time each. The wait is
-   * limited because the test may be blocking a task on purpose, which looks the same as slow I/O.
-   * An attempt that is still running afterwards is added to `hanging`. It is not awaited again
-   * until it is aborted or the test calls `advance` again.
+   * limited because the test may be blocking a task on purpose, and this class cannot tell such a
+   * task from one that waits for slow I/O. An attempt that is still running afterwards is added to
+   * `hanging`. It is not awaited again until it is aborted or the test calls `advance` again.
    */
   async #awaitAttempts(hanging: WeakSet<Attempt>): Promise<void> {
     for (;;) {

@@ -21,7 +21,10 @@ export interface TestStoreOptions<Definition extends StoreDefinition> {
    * `withTasks`.
    */
   readonly tasks?: Partial<TaskFunctions<Definition, HostTaskContext>> | undefined
-  /** Other stores that tasks call through `this.use`. All stores of the test share one clock. */
+  /**
+   * The other stores that this store's tasks call through `this.use`. All stores of the test share
+   * one clock.
+   */
   readonly stores?: readonly StoreDefinition[] | undefined
   /**
    * The initial time of the test's clock, in milliseconds since 1970.
@@ -60,11 +63,11 @@ export interface TestControls<Definition extends StoreDefinition> {
    * Moves the clock forward, and runs each timer and task when it is due. `advance(0)` runs the
    * timers and tasks that are already due.
    *
-   * @throws The error of a timer's command, or of a task that has failed and has no `failed`
-   *   command. The clock stops at the time of the error.
+   * @throws The error that a timer's command throws, or the error of a failed task that has no
+   *   `failed` command to handle it. The clock stops at the time of the error.
    * @throws `INVALID_OPTIONS` if a due task has no function.
    * @throws `INVALID_ARGUMENT` if a task uses a store that is not listed in the option `stores`.
-   * @throws The `AssertionError` of any attempt of a task.
+   * @throws An `AssertionError` that a task throws, even if the task could be retried.
    */
   advance(durationMs: number): Promise<void>
   /**
@@ -84,8 +87,8 @@ export interface TestControls<Definition extends StoreDefinition> {
 }
 
 /**
- * A store client like that of a host, which may call internal functions, extended with
- * {@link TestControls}.
+ * A store client with the additional methods of {@link TestControls}. Like a host's own client, it
+ * may call internal commands and queries.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -93,7 +96,8 @@ export type TestStore<Definition extends StoreDefinition> = HostClientOf<Definit
   TestControls<Definition>
 
 /**
- * The result of {@link testStore}: a {@link TestStore} whose clients also have `each`.
+ * The result of {@link testStore}: a {@link TestStore} that also has the method `each`. The clients
+ * that `as`, `use` and `upgrade` return have that method too.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -103,7 +107,8 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   /** See {@link TestControls.use}. */
   use<Other extends StoreDefinition>(definition: Other): EachTestStore<Other>
   /**
-   * This overload makes the `TestStore` of a store with `initial` assignable to this type.
+   * This overload allows a `TestStore` to be assigned to an `EachTestStore`, if the store is
+   * defined with `initial`.
    *
    * @hidden
    */
@@ -111,7 +116,8 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   /** See {@link TestControls.upgrade}. */
   upgrade<Next extends StoreDefinition>(definition: Next): Promise<EachTestStore<Next>>
   /**
-   * This overload makes the `TestStore` of a store with `initial` assignable to this type.
+   * This overload allows a `TestStore` to be assigned to an `EachTestStore`, if the store is
+   * defined with `initial`.
    *
    * @hidden
    */
@@ -123,8 +129,8 @@ export type EachTestStore<Definition extends StoreDefinition> = {
  * Runs a custom store in memory, with the same engine as a host but without a cluster. The store
  * does not need to be closed.
  *
- * Timers and tasks start only during `advance`. The time limit for commands and queries does not
- * apply, and neither do memory quotas.
+ * Timers and tasks start only during `advance`. Commands and queries have no time limit, and memory
+ * quotas do not apply.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  * @param definition The result of `defineStore` or `withTasks`.
@@ -148,8 +154,8 @@ export function testStore<Definition extends StoreDefinition>(
   options?: NoInfer<TestStoreOptions<Definition>>,
 ): EachTestStore<Definition>
 /**
- * TypeScript uses the last overload for `ReturnType` and for typed mocks. This overload omits
- * `each`, so that a mock does not have to implement that method.
+ * TypeScript uses the last overload for `ReturnType` and for typed mocks. The result of this
+ * overload lacks `each`, so that a mock does not have to implement that method.
  *
  * @hidden
  */

@@ -1,6 +1,7 @@
 // The requests with which an operator manages the timers and tasks of a store, and their responses.
-// A client sends a request to any host, which forwards it to the leaders of the shards. In a
-// listing, each timer or task is one row.
+// A client sends a request to any host, and that host forwards the request to the leaders of the
+// shards. A "row" describes one timer or task in a listing. A "failure" is a failed timer or task
+// that the store has kept.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
@@ -19,18 +20,16 @@ export interface TimerFilter {
   readonly after?: string | undefined
   readonly shard?: ShardId | undefined
   readonly key?: string | undefined
-  /** A prefix that the ids must have. */
+  /** Selects the timers and tasks whose id has this prefix. */
   readonly prefix?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
   readonly id?: string | undefined
-  /** The name of the command or task. */
+  /** The name of the timer's command, or the name of the task. */
   readonly name?: string | undefined
 }
 
-/**
- * What an operator can do with a failure, which is a failed timer or task that the store has kept.
- */
+/** What an operator can do with a failure. */
 export type FailureAction = 'retry' | 'dismiss'
 
 /** The result of retrying or dismissing one page of failures. */
@@ -42,8 +41,8 @@ export interface ResolvedPage {
 }
 
 /**
- * A page of a listing, sorted by shard, id and key. Sorting by due time would duplicate or skip
- * timers that fire between the requests for two pages.
+ * A page of a listing, sorted by shard, id and key. It is not sorted by due time, because a timer
+ * that fires between the requests for two pages could then be listed twice or skipped.
  */
 export interface TimerPage {
   readonly rows: readonly TimerRow[]
@@ -57,8 +56,9 @@ export interface TimerAdmin {
   /** Deletes a waiting or failed timer, and resolves with whether it existed. */
   cancel(timer: TimerRef, timeoutMs: number): Promise<boolean>
   /**
-   * Retries or dismisses one page of failures. A caller that pages with `next` handles each failure
-   * once, even if a retried timer or task fails again in the meantime.
+   * Retries or dismisses one page of failures. A caller that passes each page's `next` as the
+   * following `after` handles each failure only once, even if a retried timer or task fails again
+   * in the meantime.
    */
   resolve(action: FailureAction, filter: TimerFilter, timeoutMs: number): Promise<ResolvedPage>
 }
@@ -149,7 +149,7 @@ export function resolveNotSupported(): QuorateError {
 
 /**
  * Validates the shard, and rejects unknown fields. An unknown field may be a filter from a later
- * release, and ignoring it could select the wrong timer.
+ * release, and ignoring that filter could select the wrong timer.
  */
 function checkCommon(shard: ShardId, shards: number, unknown: object): void {
   checkInteger('the shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')

@@ -1,4 +1,5 @@
-// Lists and cancels the timers and tasks of one shard, on its leader.
+// Lists and cancels the timers and tasks of one shard. This code runs on the shard's leader. A
+// listing is returned in pages, and has one row for each timer or task.
 import { encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { EXPIRED, messageOf, timerRows, withKeptWork } from '@quorate/runtime/internal'
@@ -14,16 +15,19 @@ import {
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
 /**
- * The soft size limit of a page, in characters. It counts the ids and keys of the rows, and the
- * cause, arguments and result of failed rows.
+ * A page ends with the row that takes its size above this many characters. The size counts the id
+ * and key of each row, and also the cause, arguments and result of each timer or task that failed.
  */
 const IDS_LENGTH_MAX = 65_536
 
 /**
- * Returns a page of the shard's timers and tasks, encoded as JSON. The page is linearizable if the
- * records are in memory; commands can run while records are loaded from disk. The listing calls
- * none of the store's functions, so it works even if the state has a different version than this
- * host's definition.
+ * Returns a page of the shard's timers and tasks, encoded as JSON.
+ *
+ * If the shard's records are in memory, the read is linearizable. If they are on disk, it may not
+ * be, because commands can run while the records are being loaded.
+ *
+ * This function calls none of the store's functions, so it works even if the state has a different
+ * version than this host's definition of the store.
  */
 export async function listShardTimers(
   replica: ReadReplica,
@@ -58,9 +62,9 @@ export async function listShardTimers(
 }
 
 /**
- * Cancels a timer or task. The cancellation is submitted like a command, so that it joins a batch
- * of commands. A log entry takes effect only if the state has not changed since the entry was
- * prepared, so on a busy shard a separate entry would always be ignored.
+ * Cancels a timer or task. The cancellation is submitted like a command, so that it shares a log
+ * entry with a batch of commands. An entry of its own would always be ignored on a busy shard,
+ * because an entry takes effect only if the state has not changed since the entry was prepared.
  */
 export async function cancelShardTimer(
   program: Pick<ProgramReplica, 'submit'>,
@@ -74,7 +78,7 @@ export async function cancelShardTimer(
   return messageOf(responses)
 }
 
-/** Returns as many of the first rows as fit a page, with a cursor if any rows are left over. */
+/** Returns a page with as many leading rows as fit, and with a cursor if any rows are left over. */
 export function pageOf(sorted: readonly TimerRow[], limit: number): TimerPage {
   let length = 0
   for (const [at, row] of sorted.slice(0, -1).entries()) {

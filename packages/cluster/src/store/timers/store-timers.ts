@@ -60,9 +60,10 @@ export class StoreTimers implements TimerAdmin {
   }
 
   /**
-   * Reads a page, and appends the routing version to the page's cursor. A cursor identifies a shard
-   * by its index in the list of serving shards. Each step of a reshard changes that list and the
-   * routing version, so a cursor with a different version is refused.
+   * Reads a page, and appends the version of the store's routing table to the page's cursor. A
+   * cursor identifies a shard by its index in the list of shards that currently serve keys. Each
+   * step of a reshard changes both that list and the version. A cursor with a different version
+   * could point to the wrong shard, so it is refused.
    */
   #paging<Page extends Pick<TimerPage, 'next'>>(
     filter: TimerFilter,
@@ -114,8 +115,9 @@ export class StoreTimers implements TimerAdmin {
     )
     const rows: TimerRow[] = []
     if (!(await this.#context.exists({ timeoutMs }))) return { rows }
-    // Reading a shard is expensive, because it scans all its timers. Start with one shard, and
-    // double the number of shards that are read in parallel until the page is full.
+    // Reading from a shard is expensive, because each read scans all of the shard's timers. Start
+    // with one shard, and double the number of shards that are read in parallel until the page is
+    // full.
     for (let width = 1; unread.length > 0; width = Math.min(2 * width, PARALLEL_SHARDS_MAX)) {
       const pages = unread
         .splice(0, width)
@@ -123,7 +125,8 @@ export class StoreTimers implements TimerAdmin {
           this.#ask<TimerPage>(serving, TAGS.listTimers, { ...filter, shard }, left()),
         )
       for (const ofShard of await Promise.all(pages)) {
-        // Filter again, because a leader of release 0.4.0 ignores `id` and `name`.
+        // Apply the filter here too, because a shard leader that runs release 0.4.0 ignores the
+        // filter's `id` and `name`.
         rows.push(...ofShard.rows.filter((row) => matchesFilter(row, filter)))
         const page = pageOf(rows, filter.limit)
         if (page.next !== undefined) return page
@@ -138,8 +141,8 @@ export class StoreTimers implements TimerAdmin {
     checkRef(timer, serving.shards)
     const left = this.#countdown(timeoutMs)
     if (!(await this.#context.exists({ timeoutMs }))) return false
-    // Send the request only once, because a retry could cancel a timer that a command has scheduled
-    // in the meantime.
+    // Do not retry the request. A command may have scheduled a new timer with the same id in the
+    // meantime, and a retry would cancel that timer.
     const options = { ...left(), once: true }
     return (await this.#ask<{ value: boolean }>(serving, TAGS.cancelTimer, timer, options)).value
   }

@@ -1,4 +1,4 @@
-// Declares the parts of the OpenTelemetry API that Quorate uses as structural types, so that
+// Declares structural types for the parts of the OpenTelemetry API that Quorate uses, so that
 // Quorate does not depend on an OpenTelemetry package.
 import { isQuorateError } from '@quorate/core'
 
@@ -57,8 +57,8 @@ export async function inSpan<T>(span: StoreSpan, work: () => T): Promise<Awaited
 }
 
 /**
- * Marks a span as failed. Only the error's code is recorded, because its message may reveal a key
- * or a value.
+ * Marks a span as failed. Only the error's code is recorded, because the error's message may reveal
+ * a key or a value.
  */
 export function failSpan(span: StoreSpan, error: unknown): void {
   const code = isQuorateError(error) ? error.code : 'Error'

@@ -1,5 +1,5 @@
 // Creates tracing spans for the calls of a custom store. Tracing is a wrapper around the client, so
-// an unwrapped client has no overhead.
+// a client without the wrapper has no tracing overhead.
 import { requirePart } from '@quorate/core/internal'
 import { SPAN_KINDS, STORE_NAME, inSpan } from './spans.ts'
 import type { StoreTracer } from './spans.ts'
@@ -13,11 +13,11 @@ const SELECTORS: readonly PropertyKey[] = ['key', 'shard', 'all']
  * Wraps the client of a custom store so that each command and query creates an OpenTelemetry span.
  *
  * A span records the store's name, the function's name and any error code, but not the key or the
- * arguments. One span covers all retries of a call. Subscriptions, `keys` and `each` are not
- * traced.
+ * arguments. One span covers all retries of a call. Subscriptions and the client's methods `keys`
+ * and `each` are not traced.
  *
- * Pass the unwrapped client to `serveStores` and `storeAdmin`. To trace tasks, use the option
- * `tracer` of {@link withTasks}.
+ * Pass the original client, not the wrapper, to `serveStores` and `storeAdmin`. To trace tasks, use
+ * the option `tracer` of {@link withTasks}.
  *
  * @typeParam Client - the result of `hostStore`, `connectStore` or `use`
  * @throws `TypeError` if `client` is not a store client, or `tracer` is not a tracer.

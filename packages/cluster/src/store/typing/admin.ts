@@ -1,10 +1,10 @@
-// The types of `storeAdmin`, with which a program manages the timers, tasks and records of a custom
-// store, like the command `quorate stores`.
+// The types of `storeAdmin`, with which an application manages the timers, tasks and records of a
+// custom store. The CLI command `quorate stores` offers the same operations.
 import type { CallOptions, KeyPart, ShardId } from '@quorate/core'
 
 /** A timer or task, as {@link StoreAdmin.listTimers} returns it. */
 export interface StoreTimer {
-  /** Whether this is a timer or a task. Both kinds use the same ID namespace. */
+  /** Whether this is a timer or a task. Timers and tasks share one namespace of IDs. */
   readonly kind: 'timer' | 'task'
   /** The shard that stores the timer or task. */
   readonly shard: ShardId
@@ -21,8 +21,8 @@ export interface StoreTimer {
   readonly name: string
   /**
    * A time in milliseconds since 1970, whose meaning depends on `state`. For `waiting`, it is the
-   * due time. For `running`, it is the end of the host's lease on the task. For `failed`, it is the
-   * time of the failure.
+   * due time. For `running`, it is the time at which another host may restart the task, unless the
+   * host that runs it renews its lease. For `failed`, it is the time of the failure.
    */
   readonly atMs: number
   /** For a task, the number of attempts that have started. */
@@ -33,15 +33,15 @@ export interface StoreTimer {
   readonly error?: string | undefined
   /** The cause of `error`. */
   readonly cause?: string | undefined
-  /** Set if this is a failure that {@link StoreAdmin.retryFailures} can run again. */
+  /** Set if the timer or task has failed and {@link StoreAdmin.retryFailures} can run it again. */
   readonly canRetry?: true | undefined
   /**
    * The arguments of a failed timer or task that can be retried. Omitted if they are very large.
    */
   readonly args?: readonly unknown[] | undefined
   /**
-   * The task's result or error that was passed to its `done` or `failed` command. Present only if
-   * that command has thrown.
+   * The result that a task passed to its `done` command, or the error that it passed to its
+   * `failed` command. Present only if that command has thrown.
    */
   readonly result?: unknown
 }
@@ -98,8 +98,8 @@ export interface CancelTimerOptions extends CallOptions {
 }
 
 /**
- * Selects failed timers and tasks. Pass `id` to select a single failure, or `all` to select every
- * match.
+ * Selects failures, which are timers and tasks that have failed. Pass `id` to select a single
+ * failure, or `all` to select every match.
  *
  * Failures are processed in batches of 250, and `timeoutMs` applies to each batch.
  */
@@ -119,7 +119,7 @@ export interface FailureTotals {
 /**
  * A record of a store with `perKey`, as it is stored.
  *
- * @typeParam State - the type of the state, as of the record's `version`
+ * @typeParam State - the type that the state has in the record's `version`
  */
 export interface StoreRecord<State = Record<string, unknown>> {
   /** The record's key. A tuple key is returned in its encoded form, as one string. */
@@ -130,8 +130,8 @@ export interface StoreRecord<State = Record<string, unknown>> {
    */
   readonly version: number
   /**
-   * Identifies the version and state that were read. Pass it to a write, so that the write fails if
-   * the record has changed since.
+   * Identifies the version and state that were read. Pass this value to a write to make the write
+   * fail if the record has changed since the read.
    */
   readonly etag: string
   /** A copy of the state. */
@@ -150,7 +150,8 @@ export interface RecordWrite {
    */
   readonly state: object | null
   /**
-   * The store version that `state` belongs to. The store migrates a record of an earlier version.
+   * The store version that `state` belongs to. If this is earlier than the current version, the
+   * store migrates the record.
    *
    * @defaultValue The current version.
    */
@@ -176,7 +177,7 @@ export interface DeleteRecordOptions extends CallOptions {
 /**
  * Manages the timers, tasks and records of a custom store. See {@link storeAdmin}.
  *
- * A change that fails with `OUTCOME_UNKNOWN` or `ABORTED` may have taken effect. The methods for
+ * A call that fails with `OUTCOME_UNKNOWN` or `ABORTED` may have taken effect. The methods for
  * records reject with `NOT_SUPPORTED` unless the store has `perKey`.
  */
 export interface StoreAdmin {
@@ -187,11 +188,15 @@ export interface StoreAdmin {
    * @throws `CONFLICT` if a reshard has moved the timers since the previous page.
    */
   listTimers(options?: ListTimersOptions): Promise<StoreTimersPage>
-  /** Cancels a timer or task, or deletes it if it has failed. Resolves with whether it existed. */
+  /**
+   * Cancels a timer or task, or deletes it if it has failed. Resolves with whether the timer or
+   * task existed.
+   */
   cancelTimer(id: string, options?: CancelTimerOptions): Promise<boolean>
   /**
-   * Retries each selected failure once. A failure is a failed timer, a failed task, or a task's
-   * `done` or `failed` command that has thrown. The call does not wait for the retries to finish.
+   * Starts one retry of each selected failure. A failure is a failed timer, a failed task, or a
+   * task's `done` or `failed` command that has thrown. The call does not wait for the retries to
+   * finish.
    *
    * @throws `INVALID_ARGUMENT` if `all` is not set, and either `id` is missing or several failures
    *   match.
@@ -205,8 +210,8 @@ export interface StoreAdmin {
    */
   dismissFailures(filter: FailureFilter): Promise<FailureTotals>
   /**
-   * Reads a record without running a function of the store. Resolves with `undefined` if the record
-   * does not exist.
+   * Reads a record without running any of the store's queries or migrations. Resolves with
+   * `undefined` if the record does not exist.
    *
    * @typeParam State - the expected type of the state, which is not checked at run time
    */
@@ -217,9 +222,10 @@ export interface StoreAdmin {
   /**
    * Creates or replaces a record, and keeps its timers and tasks.
    *
-   * @throws `CONFLICT` if the `etag` does not match, or if a different record exists and the write
-   *   has neither `etag` nor `overwrite`.
-   * @throws `INVALID_ARGUMENT` if the state is not JSON data, or does not fit the store's version.
+   * @throws `CONFLICT` if the `etag` does not match, or if the key already has a record with
+   *   different content and the write has neither `etag` nor `overwrite`.
+   * @throws `INVALID_ARGUMENT` if the state is not JSON data, or if the record's version or type of
+   *   state does not fit the store.
    * @throws `LIMIT_EXCEEDED` if the record is too large.
    */
   putRecord(

@@ -65,8 +65,9 @@ export interface PerKeyClient<Commands, Queries> {
  * The client type that functions such as `hostStore` return for a {@link PerKeyDefinition}. It is
  * normally a {@link PerKeyClient}.
  *
- * A definition of type `any` also matches the overloads for `PerKeyDefinition`. Such a definition
- * gets a `StoreClient` instead, for compatibility with code written for release 0.3.0.
+ * Those functions have an overload for `PerKeyDefinition`, and a definition of type `any` also
+ * matches that overload. Such a definition gets a `StoreClient` instead, for compatibility with
+ * code written for release 0.3.0.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
@@ -86,8 +87,9 @@ export type EachClientFor<Commands, Queries> = PerKeyClientFor<Commands, Queries
   (unknown extends Commands ? unknown : EachClient<Queries>)
 
 /**
- * The method `each`, which only the clients of a store with `perKey` have. For a parameter that
- * needs `each`, use the type `ClientOf<typeof orders> & EachClientOf<typeof orders>`.
+ * A type with the method `each`, which only the clients of a store with `perKey` have. To declare a
+ * parameter that takes a client with `each`, use the type
+ * `ClientOf<typeof orders> & EachClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  * @typeParam Caller - pass `'host'` to include the internal queries
@@ -103,15 +105,15 @@ export type EachClientOf<
 /** The methods that close a client. */
 export interface ClosableClient extends AsyncDisposable {
   /**
-   * Ends the subscriptions, waits up to a second for calls in flight, and closes the client.
-   * Idempotent.
+   * Ends the subscriptions, waits up to a second for calls in flight, and closes the client. It is
+   * safe to call this method more than once.
    */
   close(options?: AbortOptions): Promise<void>
 }
 
 /**
- * The type of a store's client on a host, which includes the internal commands and queries. Use it
- * as in `HostClientOf<typeof orders>`.
+ * The type of a store's client on a host. This type includes the internal commands and queries. Use
+ * it as in `HostClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -163,7 +165,7 @@ export type RemoteClientOf<Definition extends StoreDefinition> = ClientOf<Defini
   ClosableClient
 
 /**
- * The implementations of a definition's tasks, which may be asynchronous.
+ * The functions that implement a definition's tasks. These functions may be asynchronous.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  * @typeParam Context - the type of `this` in a task function

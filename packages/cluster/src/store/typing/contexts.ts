@@ -1,5 +1,5 @@
-// The types of `this` in commands, queries and migrations, for stores with `initial` and with
-// `perKey`.
+// The types of `this` in commands, queries and migrations. A store defined with `initial` has one
+// state per shard, and a store defined with `perKey` has one record per key.
 import type { ShardId } from '@quorate/core'
 import type { CommandContext, QueryContext } from '../definition.ts'
 import type {
@@ -32,12 +32,12 @@ export interface TaskError {
  */
 export interface TaskOptions<Done = string, Failed = string> {
   /**
-   * The command that runs once when the task has succeeded. It is called with
+   * The command to run after the task has succeeded. It runs once, with the arguments
    * `(state, result, ...args)`, where `args` are the task's arguments.
    */
   readonly done?: Done | undefined
   /**
-   * The command that runs once when the task's last attempt has failed. It is called with
+   * The command to run after the task's last attempt has failed. It runs once, with the arguments
    * `(state, error, ...args)`, where `args` are the task's arguments.
    */
   readonly failed?: Failed | undefined
@@ -73,8 +73,9 @@ export interface TaskStarter<Commands = Unchecked, Tasks = Unchecked> {
    * Starts a task, and returns its id. A host runs the task's asynchronous function after this
    * command has been committed.
    *
-   * The function runs at least once. Its result or final error is applied exactly once, by the
-   * command that `options.done` or `options.failed` names.
+   * The function runs at least once. The command named in `options.done` receives the function's
+   * result, or the command named in `options.failed` receives its final error. That command takes
+   * effect exactly once.
    */
   task<
     Name extends keyof Declared<Tasks>,
@@ -119,8 +120,8 @@ export interface KeyQueryContext extends ShardQueryContext {
   /** The key of the record. */
   readonly key: string
   /**
-   * Whether the record existed before this call. If it did not, the function's state is a copy of
-   * the initial value in `perKey`.
+   * Whether the record existed before this call. If it did not, the command or query receives a
+   * copy of `perKey` as its state.
    */
   readonly exists: boolean
 }
@@ -136,7 +137,8 @@ export interface KeyMigrationContext<Commands = Unchecked> {
   /** Returns the time that a majority of the hosts agree on, in milliseconds since 1970. */
   now(): number
   /**
-   * Sets a durable timer that runs a command on this key once, no earlier than `delayMs` from now.
+   * Sets a durable timer that runs a command on this key. The command runs once, no earlier than
+   * `delayMs` from now.
    *
    * The new timer replaces any timer of this key with the same `id`.
    */
@@ -149,7 +151,8 @@ export interface KeyMigrationContext<Commands = Unchecked> {
   /** Deletes a timer or task of this key, and returns whether it existed. */
   cancel(id: string): boolean
   /**
-   * Deletes the record and its timers when the calling function ends. The record's tasks still run.
+   * Deletes the record and its timers when the current command or migration ends. The record's
+   * tasks still run.
    */
   delete(): void
 }
@@ -157,8 +160,8 @@ export interface KeyMigrationContext<Commands = Unchecked> {
 /**
  * `this` in a command of a store with `perKey`.
  *
- * Without type arguments, this type accepts any command or task name. Use it that way in helper
- * functions outside the definition.
+ * Without type arguments, this type accepts any command or task name. Omit the type arguments in
+ * helper functions that are declared outside the store's definition.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Tasks - the signatures that `taskTypes` declares

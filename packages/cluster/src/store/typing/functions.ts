@@ -1,4 +1,6 @@
-// Compile-time rules for the commands, queries and schemas of a store with `perKey`.
+// Compile-time rules for the commands, queries and schemas of a store with `perKey`. A rule
+// resolves to `unknown` if it is met. Otherwise it resolves to a `Mistake`, a type that makes the
+// compiler report a readable error.
 import type { AsJson, Mistake, QueryResult, Unchecked } from './values.ts'
 
 /**
@@ -12,8 +14,8 @@ export type UncheckedFunctions<Names extends PropertyKey = string> = Record<
 >
 
 /**
- * The functions that the compiler has inferred. If inference has failed, this type falls back to
- * unchecked functions with the given names.
+ * The type that the compiler has inferred for a definition's commands or queries. If inference has
+ * failed, this type falls back to unchecked functions with the given names.
  *
  * Inference fails if a definition has a type error. Without this fallback, a single error in the
  * definition would also be reported at every call of the store.
@@ -44,9 +46,9 @@ type SchemaType<Schema, Side extends 'input' | 'output'> = Schema extends {
   : Unchecked
 
 /**
- * The type that a caller passes for one parameter. `Input` is the input type of the parameter's
- * schema. If the schema converts its input, as from a string to a `Date`, the caller passes `Input`
- * instead of `Parameter`.
+ * The type that a caller passes for one parameter. `Parameter` is the type that the function
+ * declares, and `Input` is the input type of the parameter's schema. If the schema converts its
+ * input, for example from a string to a `Date`, the caller passes `Input` instead of `Parameter`.
  */
 type CallerArgument<Parameter, Input> = unknown extends Input
   ? [Parameter] extends [AsJson<Parameter>]

@@ -1,8 +1,8 @@
 // The parameter and result types of `defineStore`. A store has one of two forms: one state per
 // shard (the option `initial`), or one record per key (the option `perKey`).
 //
-// One signature serves both forms. With overloads, every mistake would be reported as "No overload
-// matches this call".
+// `defineStore` has one signature for both forms. If it had overloads, the compiler would report
+// every mistake as "No overload matches this call".
 import type {
   ArgumentSchema,
   DefineStoreOptions,
@@ -67,10 +67,10 @@ export type InferNames<Name extends PropertyKey> = [Name] extends [unknown]
 // To infer `Commands`, the compiler evaluates the return type of each command. If a return value
 // uses `this`, and the type of `this` depends on `Commands`, the inference is circular and fails.
 //
-// The compiler uses the first `ThisType` that it can resolve. The first `ThisType` is the exact
-// type, which depends on `Commands`. It is wrapped in a conditional type, so it resolves only after
-// inference. During inference, the second `ThisType` applies. It knows the names of the commands
-// but not their parameters, so it does not depend on `Commands`.
+// The compiler uses the first `ThisType` that it can resolve. The first of the two is the exact
+// type of `this`, and depends on `Commands`. It is wrapped in a conditional type, so it resolves
+// only after inference. During inference, the compiler therefore uses the second `ThisType`. That
+// one has the names of the commands but not their parameters, so it does not depend on `Commands`.
 
 /**
  * The options of `defineStore`. They extend {@link DefineStoreOptions}.
@@ -104,8 +104,8 @@ export interface StoreDeclaration<
   /**
    * Synchronous functions that change the state in place. If a command throws, it changes nothing.
    *
-   * Arguments and results must be JSON. `this` is a {@link KeyCommandContext} with `perKey`, and a
-   * {@link ShardCommandContext} with `initial`.
+   * Arguments and results must be JSON. `this` is a {@link KeyCommandContext} in a store with
+   * `perKey`, and a {@link ShardCommandContext} in a store with `initial`.
    *
    * @displayType `{ [name: string]: (state: State, ...args) => result }`
    */
@@ -123,8 +123,8 @@ export interface StoreDeclaration<
   /**
    * Synchronous functions that read the state.
    *
-   * `this` is a {@link KeyQueryContext} with `perKey`, and a {@link ShardQueryContext} with
-   * `initial`.
+   * `this` is a {@link KeyQueryContext} in a store with `perKey`, and a {@link ShardQueryContext}
+   * in a store with `initial`.
    *
    * @displayType `{ [name: string]: (state: State, ...args) => result }`
    */
@@ -149,7 +149,8 @@ export interface StoreDeclaration<
    */
   readonly tasks?: (TaskTypes<Tasks> & NoInfer<TaskRules<Tasks>>) | undefined
   /**
-   * Argument schemas, by command or query name. Each function receives the outputs of its schemas.
+   * Argument schemas, by command or query name. A command or query receives the outputs of its
+   * schemas as its arguments.
    *
    * @displayType `{ [name: string]: ArgumentSchema[] }`
    */
@@ -178,7 +179,8 @@ export interface StoreDeclaration<
    * Whether top-level fields that are missing from a stored state get their initial values before
    * or after the migrations run.
    *
-   * Set it to `'after'`, so that a migration sees the state exactly as it was stored.
+   * The recommended value is `'after'`, which lets a migration see the state exactly as it was
+   * stored.
    *
    * @defaultValue `'before'`
    */
@@ -186,10 +188,11 @@ export interface StoreDeclaration<
   /**
    * The maximum number of records on one host for which a migration may throw. Requires `perKey`.
    *
-   * Each host first tries the migration on copies of its records. If more records than this fail,
-   * the deployment stops.
+   * Each host first tries the migration on copies of its records. If the migration throws for more
+   * records than this limit, the deployment stops.
    *
-   * Set it to `0` to stop at any failure, because a record whose migration fails cannot be called.
+   * A record whose migration has failed cannot be used by commands or queries. To stop the
+   * deployment at any failure, set this option to `0`.
    *
    * @defaultValue Half of the records.
    */
@@ -198,8 +201,8 @@ export interface StoreDeclaration<
    * How long the store keeps the response for an idempotency key, in milliseconds: from one minute
    * to 30 days.
    *
-   * The window must be longer than the time in which a call can be retried, including retries by
-   * tasks. Changing it needs no new `version`, and affects only later calls.
+   * This time must be longer than the period in which a call can be retried, including retries by
+   * tasks. A change of this option needs no new `version`, and affects only later calls.
    *
    * @defaultValue 86,400,000 (24 hours)
    */

@@ -1,5 +1,5 @@
-// Declares the tasks of a store to the compiler, so that the definition need not import their
-// implementations.
+// Declares the tasks of a store to the compiler, so that the store's definition need not import the
+// functions that implement the tasks.
 
 /**
  * The result of {@link taskTypes}.
@@ -14,7 +14,8 @@ export interface TaskTypes<Tasks> {
 /**
  * Declares the signatures of a store's tasks, for the option `tasks` of `defineStore`.
  *
- * The compiler then checks `this.task`, the `done` and `failed` commands, and the implementations.
+ * The compiler then checks the calls of `this.task`, the commands that receive a task's outcome
+ * (`done` and `failed`), and the functions that implement the tasks.
  *
  * @typeParam Tasks - the signatures of the tasks, by name
  *

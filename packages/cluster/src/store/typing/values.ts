@@ -2,9 +2,9 @@
 // them.
 
 /**
- * Produces a readable compile error. Where a type rule finds a mistake in a definition, it requires
- * a value of this type. The actual value does not match, so the compiler reports an error that
- * includes `Message`.
+ * Produces a readable compile error. If one of the checking types finds a mistake in a store's
+ * definition, it makes `Mistake` the expected type at that place. The value in the definition does
+ * not match that type, so the compiler reports an error that includes `Message`.
  *
  * @internal
  */
@@ -26,11 +26,12 @@ type Primitive = string | number | boolean | null | undefined | void
 /**
  * `Value`, with a {@link Mistake} in place of each part that does not survive a JSON round trip.
  *
- * A plain recursive `Json` union would not work, because it rejects interfaces, which have no index
- * signature.
+ * A plain recursive `Json` union cannot replace this type. Such a union rejects values whose type
+ * is an interface, because an interface has no implicit index signature.
  *
- * Arrays have a branch of their own here, in `QueryState` and in `QueryResult`. The compiler
- * evaluates a mapped type over an array eagerly, which would never terminate for a recursive type.
+ * This type, `QueryState` and `QueryResult` handle arrays separately from objects. The compiler
+ * evaluates a mapped type over an array eagerly, and for a recursive type that evaluation would
+ * never end.
  *
  * @internal
  */
@@ -53,7 +54,7 @@ type Mutation = Mistake<'a query must not change the state: copy the array first
 /**
  * An array in the state, as a query sees it. Calling a mutating method is a compile error.
  *
- * Unlike `readonly Item[]`, it can be passed to a function that is declared with `Item[]`.
+ * Unlike `readonly Item[]`, this type can be passed to a function whose parameter is `Item[]`.
  *
  * @internal
  */
@@ -88,8 +89,8 @@ export type QueryState<Value> = unknown extends Value
 
 /**
  * Removes the read-only restrictions of {@link QueryState} from a query's result, because the
- * caller gets its own copy. A tuple inside another tuple is left unchanged, because its type may be
- * recursive.
+ * caller gets its own copy. A tuple inside another tuple is left unchanged, because the compiler
+ * would never finish converting a recursive tuple type.
  *
  * @internal
  */

@@ -1,9 +1,11 @@
 // Tracks the writes of a batch of commands. Each write changes the replica's state in place, so
-// that later commands of the batch see it, and is recorded as JSON steps for the log. All writes
-// are undone before the batch is proposed.
+// that later commands of the batch see it. The write is also recorded as steps, which are JSON
+// descriptions of changes. All writes are undone before the steps are proposed to the log, because
+// only committed steps may change the state permanently.
 //
-// A time limit can stop a batch at any instruction. Each write is therefore added to the undo list
-// before it is made, and undoing a write twice is safe.
+// If a command exceeds its time limit, the batch is interrupted at an arbitrary instruction, even
+// in synchronous code. Each write is therefore added to the undo list before it is made, and
+// undoing a write twice is safe.
 import { deleteText, setText } from '../../json/changes.ts'
 import { Draft } from '../../json/draft.ts'
 import type { AddedKeys } from '../../json/draft.ts'
@@ -48,8 +50,9 @@ export class BatchWrites {
 
   /**
    * Calls `write` with a draft, which is a proxy that records changes. The draft covers the scope
-   * of `key`: the state and timers of one record, or those of the whole shard. Returns whether
-   * anything changed. If this throws, the caller must roll back.
+   * of `key`. A scope is the state and timers of one record in a store with `perKey`, and of the
+   * whole shard otherwise. Returns whether anything changed. If this method throws, the caller must
+   * call `rollBack`.
    *
    * @param key - selects the record in a store with `perKey`
    * @param guardsAssigned - whether `write` runs a function of the application; see {@link Draft}
@@ -60,8 +63,8 @@ export class BatchWrites {
     guardsAssigned: boolean = false,
   ): boolean {
     const { tree, form } = this.#machine
-    // The draft starts at the scope instead of the tree's root. This saves creating two proxies for
-    // each command on a record.
+    // The draft starts at the scope instead of the root of the shard's JSON tree. This saves
+    // creating two proxies for each command on a record.
     const scope = form.scopeOf(this.#machine, key) as Container
     const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, form.positionOf(key))
     this.#writes.push(draft)
@@ -72,7 +75,10 @@ export class BatchWrites {
     return changes.length > 0
   }
 
-  /** Stores a copy of a record, which must be JSON, or deletes the record. */
+  /**
+   * Stores a copy of `record`, which must be JSON. If `record` is `undefined`, deletes the key's
+   * record.
+   */
   putRecord(key: string, record: StoredRecord | undefined): void {
     const records = this.#machine.state
     const [before, wasInPlace] = [this.#machine.records.get(key), key in records]
@@ -89,8 +95,8 @@ export class BatchWrites {
   }
 
   /**
-   * Returns the size change of each record since a savepoint, in bytes. In a store with `initial`,
-   * the shard's single state is listed under the key `null`.
+   * Returns the size change of each record since a savepoint, in bytes. A store without `perKey`
+   * has no records, so the size change of the whole shard is listed under the key `null`.
    */
   growthsSince({ writes }: Savepoint): ReadonlyMap<string | null, number> {
     const growths = new Map<string | null, number>()

@@ -1,7 +1,12 @@
-// A batch runs commands on the replica's state, collects their effects for the log, and then undoes
-// them. It must be filled and undone without an `await` in between, so that no other code sees the
-// uncommitted changes. Its responses are valid only once its log entry has been applied, which
-// happens only if the state has not changed in the meantime.
+// A batch runs commands on the replica's state, and collects their effects (changes and responses)
+// for the log. It then undoes the changes. There must be no `await` between the first command and
+// the undo, so that no other code sees the uncommitted changes.
+//
+// The batch's responses are valid only after its log entry has been applied. Replicas ignore that
+// entry if the state has changed since the batch ran.
+//
+// A client's calls belong to a session, and each call has a sequence number. The session stores the
+// responses, so that a retried call does not run again.
 import { CommandRunner } from './command-runner.ts'
 import type { BatchContext } from './command-runner.ts'
 import type { Step } from '../state/entries.ts'
@@ -24,8 +29,8 @@ import type { Outcome } from '../calls/stacks.ts'
 export class Batch {
   readonly #runner: CommandRunner
   /**
-   * The responses of this batch, by session and sequence number. They answer a retry that arrives
-   * in the same batch as the original call.
+   * The responses of this batch, by session and sequence number. If a retry arrives in the same
+   * batch as the original call, it gets its response from here.
    */
   readonly #responses = new Map<string, Map<number, string>>()
   /**
@@ -43,8 +48,8 @@ export class Batch {
   }
 
   /**
-   * The size of the batch in characters: its effects, plus the stored responses that it returns to
-   * retries.
+   * The size of the batch in characters. It includes the batch's effects, and the stored responses
+   * that the batch returns for retried calls.
    */
   get length(): number {
     return this.#runner.writes.length + this.#repeatedLength
@@ -63,7 +68,7 @@ export class Batch {
    * Runs a request and returns its response. A call that has already run gets its stored response
    * instead. Throws if the request cannot run at present.
    *
-   * @param failure - if given, the request's function does not run and fails with this error
+   * @param failure - if given, the request fails with this error, and its command does not run
    */
   run(request: BatchRequest | TaskRequest | WriteRequest, failure?: Error): string {
     this.#runner.failure = failure
@@ -80,15 +85,18 @@ export class Batch {
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 
-  /** Runs a timer of the shard, or of a key in a store with `perKey`, if it is still due. */
+  /**
+   * Runs a timer if it is still due. In a store with `perKey`, `key` names the record that owns the
+   * timer.
+   */
   fire(id: string, key?: string, failure?: Error): void {
     this.#runner.failure = failure
     this.#charging(this.#ownerOf({ id, key }), () => fireTimer(this.#runner, { id, key }))
   }
 
   /**
-   * Deletes expired receipts, which are the stored responses to idempotency keys. Stops once the
-   * batch is longer than `lengthMax`.
+   * Deletes expired receipts. A receipt is the stored response to a call that has an idempotency
+   * key. This method stops when the batch is longer than `lengthMax`.
    */
   expireReceipts(nowMs: number, lengthMax: number): void {
     for (const id of this.#runner.machine.callers.expired(nowMs)) {
@@ -97,7 +105,10 @@ export class Batch {
     }
   }
 
-  /** Restores the state, even if a time limit has stopped the batch. */
+  /**
+   * Undoes the batch's changes to the state. This works even if a command was stopped halfway
+   * because it exceeded its time limit.
+   */
   undo(): void {
     this.#runner.writes.undo()
   }
@@ -121,15 +132,19 @@ export class Batch {
     return this.#ownerOf(this.#runner.machine.tasks.get(request.idempotencyKey))
   }
 
-  /** Returns the user who started a timer or task, and who is charged for the data that it adds. */
+  /**
+   * Returns the user who started a timer or task. Any data that the timer or task adds counts
+   * toward that user's stored bytes.
+   */
   #ownerOf(timer: TimerId | undefined): Payer {
     const stored = timer && this.#runner.machine.timersOf(timer.key)[timer.id]
     return stored !== undefined && 'user' in stored ? { user: stored.user } : {}
   }
 
   /**
-   * Adds the step that opens a session, and responds with the id that `Sessions.open` will assign.
-   * The predicted id is correct, because this batch is ignored if another batch is applied first.
+   * Adds the effect that opens a session. Responds with the id that `Sessions.open` will assign
+   * when that effect is applied. The predicted id is correct, because replicas ignore this batch if
+   * another batch is applied first.
    */
   #open({ nonce, user }: OpenRequest): string {
     this.#add(['open', ownedBy(user, `${nonce}`)])
@@ -173,8 +188,9 @@ export class Batch {
 
   /**
    * Ends the least recently used sessions of a user who has too many stored responses, and returns
-   * their ids. Without this limit, a user who never acknowledges responses could fill the session
-   * table and evict all other users' sessions.
+   * their ids. A response is stored until the client acknowledges it. Without a limit for each
+   * user, a user who never acknowledges responses could fill the session table and evict all other
+   * users' sessions.
    */
   #endExcess(user: string): readonly string[] {
     const known = this.#ended.get(user)
@@ -191,8 +207,9 @@ export class Batch {
 }
 
 /**
- * Returns the response to a request for a sealed shard, which a reshard has permanently stopped.
- * The state of such a shard is final, so any replica knows for certain whether a call has run.
+ * Returns the response to a request for a sealed shard. A shard is sealed when a reshard has
+ * permanently stopped it. The state of such a shard is final, so any replica knows for certain
+ * whether a call has run.
  */
 export function sealedResponse({ sessions }: BatchContext['machine'], text: string): string {
   const request = JSON.parse(text) as BatchRequest
@@ -203,7 +220,7 @@ export function sealedResponse({ sessions }: BatchContext['machine'], text: stri
 }
 
 /**
- * The id under which a session is stored. It includes the user, so that a client cannot name
+ * The id under which a session is stored. It includes the user's name, so that a client cannot use
  * another user's session.
  */
 function ownedBy(user: string | undefined, id: string): string {

@@ -1,4 +1,5 @@
-// Runs the application's functions within a batch. A function either succeeds and fits the storage
+// Runs the application's commands and record migrations as part of a batch, which is a group of
+// requests whose changes are committed together. A function either succeeds and fits the storage
 // quota, or all its changes are undone.
 import type { QuorateError } from '@quorate/core'
 import { valueAt, watchErasure } from '../../json/new-fields.ts'
@@ -45,11 +46,14 @@ export class CommandRunner {
   readonly #randomIdentities: Identities
   readonly outcomes: Outcome[] = []
   /**
-   * The keys whose due timers must wait for the next batch, because this batch has tried to migrate
-   * their records; see `timer-firing.ts`.
+   * The keys whose records this batch has tried to migrate before firing a timer. A migration can
+   * change a record's timers, so the due timers of these keys wait for the next batch.
    */
   readonly deferredKeys: Set<string | undefined> = new Set()
-  /** While this error is set, functions do not run and fail with it instead. */
+  /**
+   * While this field is set, the application's functions do not run. Each call fails with this
+   * error instead.
+   */
   failure: Error | undefined
   /** How many functions were refused for lack of space. */
   refusals = 0
@@ -74,8 +78,8 @@ export class CommandRunner {
   }
 
   /**
-   * Returns the cluster time, or throws if it is unknown. Unlike `now`, this does not set
-   * `#timeError`, so use it outside the application's functions.
+   * Returns the cluster time, or throws if it is unknown. Use this method outside the application's
+   * functions. Unlike `now`, it does not set `#timeError`.
    */
   requireTime(): number {
     if (this.#nowMs === undefined) throw unknownTimeError()
@@ -91,12 +95,12 @@ export class CommandRunner {
   }
 
   /**
-   * Runs a command and returns its response, which holds the error if the command has failed.
+   * Runs a command and returns its response. If the command fails, the response holds the error.
    * Throws only if the command needs the cluster time, and that time is unknown.
    *
    * @param freed - the bytes that the command may add without a quota check
-   * @param receiptBytes - returns the bytes needed to store a response under the call's idempotency
-   * key
+   * @param receiptBytes - returns the number of bytes that are needed to store the given response
+   *   for retries with the call's idempotency key
    */
   invoke(
     kind: CommandKind,
@@ -135,9 +139,9 @@ export class CommandRunner {
   }
 
   /**
-   * Migrates a record to the program's version, or adds its missing default fields. If the
-   * migration fails, the error is stored in the record. Returns `false` if the quota has no space
-   * for the updated record.
+   * Migrates a record to the program's version. If the record already has that version, this method
+   * only adds the default fields that the record lacks. If the migration fails, the error is stored
+   * in the record. Returns `false` if the quota has no space for the updated record.
    */
   migrate(key: string): boolean {
     const { machine, writes, refusals } = this
@@ -162,9 +166,10 @@ export class CommandRunner {
 
   storeMigrated(key: string, record: StoredRecord): void {
     const { program, shard } = this.machine
-    // If the migration schedules a timer whose id the record already has, the timer keeps its
-    // identity, from which its tasks derive their idempotency keys. The timer may already have
-    // fired before a restore from a backup, and its tasks must then get the same keys again.
+    // Each timer has a UUID, called its identity. The tasks that a timer starts derive their
+    // idempotency keys from that identity. If the migration reschedules a timer that the record
+    // already has, keep the timer's identity. After a restore from a backup, the timer may fire a
+    // second time, and its tasks must then get the same idempotency keys as the first time.
     const ofTimer = (id: string): string => {
       const stored = record.timers?.[id]
       return isTimer(stored)
@@ -188,8 +193,9 @@ export class CommandRunner {
   }
 
   /**
-   * Calls `change`, which must not run a function of the application. If `change` throws, or if
-   * `needsQuota` is set and the quota is exceeded, this undoes the writes and throws.
+   * Calls `change`, which must not run a function of the application. This method undoes the writes
+   * of `change` and throws if `change` throws, or if `needsQuota` is set and the writes exceed the
+   * quota.
    */
   atomically(needsQuota: boolean, change: () => void): void {
     const before = this.writes.savepoint()
@@ -203,14 +209,16 @@ export class CommandRunner {
   }
 
   /**
-   * Calls a command's function on the record of the call's key, or on the shard's shared state.
+   * Calls a command's function. In a store with `perKey`, the function gets the record of the
+   * call's key. In other stores, it gets the state of the whole shard.
    *
    * @param standIn - an object to pass to the command instead of its state
    */
   run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): RunResult {
     const { program, shard } = this.machine
-    // The timers and tasks that a timer's command creates derive their identities from that timer.
-    // Ignore the field `identity` in other calls, because a client could have set it.
+    // When a timer runs a command, the timers and tasks that the command creates derive their UUIDs
+    // from that timer's `identity`. Ignore the field `identity` in any other call, because a client
+    // could have set the field.
     const parent = kind === 'timer' ? (call as StoredTimer).identity : undefined
     const identities = parent === undefined ? this.#randomIdentities : derivedIdentities(parent)
     const { user, key } = call
@@ -225,8 +233,9 @@ export class CommandRunner {
   }
 
   /**
-   * Runs code of the application. If `this.now()` has thrown because the cluster time is unknown,
-   * this rethrows that error even if the code has caught it. The code then runs again later.
+   * Runs code of the application. If the code calls `this.now()` while the cluster time is unknown,
+   * that call throws. This method rethrows that error even if the code has caught it, so that the
+   * code is run again later.
    */
   #guarded<T>(code: () => T): T {
     const result = code()
@@ -270,8 +279,9 @@ export class CommandRunner {
   /**
    * Handles fields that a command has erased because this host's code does not know them. For
    * example, `state.stats = { count: 0 }` in old code erases a field `stats.max` that newer code
-   * has added. This removes such fields from `Ledger.initial`, so that a host with the newer code
-   * sees them as new and adds them again.
+   * has added. `Ledger.initial` lists the fields that the state is known to have. This method
+   * removes the erased fields from that list, so that a host with the newer code treats them as new
+   * and adds them to the state again.
    */
   #undeclare(fields: readonly Field[]): void {
     if (fields.length === 0) return

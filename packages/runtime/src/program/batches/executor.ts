@@ -1,14 +1,19 @@
 // Runs the commands and timers of a group on this host, one batch at a time.
 //
-// The executor runs a batch on the local state, undoes it, and proposes its effects as a log entry.
-// The state changes only when that entry is applied, here as on every other replica. The entry
-// names the revision that the batch has read, which is the log index of the state's last change. If
-// another entry changes the revision first, the batch is ignored and its requests run again.
+// The executor runs a batch on the local state, and then undoes it. It proposes the batch's effects
+// (its changes and responses) as a log entry. The state of every replica, including the local one,
+// changes only when that entry is applied. A state's revision is the log index of its last change,
+// and the entry names the revision that the batch has read. If another entry changes the revision
+// first, the batch is ignored and its requests run again.
 //
 // Safety therefore requires neither leadership nor an up-to-date state. If two hosts execute at the
 // same time, they only waste work. `machine.ts` explains this in full.
 //
-// Only one batch is in flight, because the next batch must read the state that it produces.
+// Only one batch is in flight at a time, because each batch must read the state that the previous
+// batch has produced.
+//
+// The application's functions run under a time limit. A watchdog thread stops a function that
+// exceeds the limit. It also tells the other hosts when a slow function is blocking this host.
 import { QuorateError } from '@quorate/core'
 import { retry } from '../../time/retry.ts'
 import { ignore, within } from '../../time/waiting.ts'
@@ -38,13 +43,13 @@ const BATCH_TIMERS_MAX = 256
 const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
 /**
- * A batch that takes this long counts as slow. The watchdog thread may have reported it to the
- * other hosts, which then wait for its effects (see `slow-functions.ts`).
+ * A batch that takes this long counts as slow. The watchdog thread may have reported such a batch
+ * to the other hosts. Those hosts then wait for the batch's effects.
  */
 const SLOW_MS = 200
 /**
- * Once the queue holds this many bytes, new requests are kept only as text, because parsed JSON can
- * be thirty times as large.
+ * Once the request queue holds this many bytes, new requests are kept only as text. Parsed JSON can
+ * take thirty times as much memory as its text.
  */
 const PARSED_BYTES_MAX = 262_144
 
@@ -69,7 +74,7 @@ interface Job {
   resolve(results: readonly Result[]): void
 }
 
-/** A request or timer that runs a function of the application in a batch. */
+/** A request or timer that runs one of the application's functions as part of a batch. */
 type Work = CallRequest | MigrateRequest | (TimerId & { readonly type: 'timer' })
 
 /** One attempt to fill a batch. */
@@ -93,13 +98,14 @@ export class Executor {
   #bytes = 0
   #isRunning = false
   /**
-   * Set when slow timers have used up the time of a whole batch. If requests are waiting, the next
-   * batch then runs no timers.
+   * Set when slow timers have used up the time of a whole batch. While this flag is set and
+   * requests are waiting, the next batch runs no timers.
    */
   #isTurnOfRequests = false
   /**
-   * The value of `slow.blockedAtMs` when this replica last caught up with the log. If a slow
-   * function has blocked the host since then, the local state may be stale.
+   * `slow.blockedAtMs` is the last time that a slow function blocked this host. This field holds
+   * the value that it had when this replica last caught up with the log. If `slow.blockedAtMs` has
+   * increased since then, the local state may be stale.
    */
   #caughtUpAfterMs = -Infinity
 
@@ -185,9 +191,10 @@ export class Executor {
   }
 
   /**
-   * Proposes an entry that declares this program's version and initial state, so that the state
-   * gets any new fields. Throws if the state has another version than the program. The replica
-   * catches up with the log first, because the mismatch may only be due to lag.
+   * Proposes an entry that declares the version and initial state of the application code on this
+   * host. The entry adds any new fields of the initial state to the replicated state. Throws if the
+   * replicated state has a different version than the code. The replica catches up with the log
+   * first, because the versions may differ only because the replica is behind.
    */
   async #declareProgram(): Promise<void> {
     const { machine, name, host } = this.#context
@@ -204,8 +211,8 @@ export class Executor {
    *
    * - `true`: the batch was applied, and its responses are final.
    * - `false`: the batch was ignored. Its responses are discarded, and its requests stay queued.
-   * - An error: its requests fail with that error. After `OUTCOME_UNKNOWN` the batch may still be
-   *   applied, so the clients retry in the same sessions.
+   * - An error: the batch's requests fail with that error. After `OUTCOME_UNKNOWN` the batch may
+   *   still be applied, so the clients retry in the same sessions.
    *
    * No response is sent before the batch is applied, even if the command has thrown or changed
    * nothing. This prevents a deposed leader from responding from stale state, for example with
@@ -246,9 +253,10 @@ export class Executor {
   }
 
   /**
-   * Proposes a slow batch with retries, because this host has probably lost its leadership while it
-   * was blocked. Retrying is safe: any leader can log the batch, and the revision check ensures
-   * that at most one copy is applied.
+   * Proposes a slow batch, and retries if the proposal fails. Failures are likely, because this
+   * host has probably lost its leadership while the batch blocked it. Retrying is safe: any leader
+   * can log the batch, and the first copy to be applied changes the revision, so later copies are
+   * ignored.
    */
   async #proposeSlow({ batch, base }: Round): Promise<boolean> {
     const { host, slow } = this.#context
@@ -261,19 +269,19 @@ export class Executor {
     const isApplied = await (slow.committing = proposing)
     if (slow.committing === proposing) slow.committing = undefined
     if (isApplied || cause === undefined) return isApplied
-    // An attempt that failed with an error may still have been applied. The client can find out
-    // only by retrying in the same session.
+    // An attempt that failed with an error may still have been applied. The client can learn the
+    // outcome only by retrying in the same session.
     throw new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
   }
 
   /**
-   * Fills a batch under the time limit, and undoes it before any query or snapshot can see its
-   * changes. Resolves with `undefined` if the batch could not start.
+   * Runs timers and requests in a new batch, under the time limit. Undoes the batch before any
+   * query or snapshot can see its changes. Resolves with `undefined` if the batch could not start.
    */
   async #execute(): Promise<Round | undefined> {
     const { machine, host, name, slow, timeMs } = this.#context
-    // If a slow function has blocked this host, another host may have run these requests and timers
-    // in the meantime. Catch up with the log before running them.
+    // If a slow function has blocked this host, another host may have run the queued requests and
+    // due timers in the meantime. Catch up with the log before running them.
     const wasBlocked = this.#caughtUpAfterMs < slow.blockedAtMs
     if (wasBlocked) {
       if (slow.committing) await within(host.clock, slow.committing, PROPOSAL_MS_MIN, {})
@@ -296,9 +304,10 @@ export class Executor {
     await slow.run(machine.program.limits.functionTimeoutMs, fill, (hasFinished) => {
       round?.batch.undo()
       if (hasFinished || round === undefined) return
-      // The batch was stopped or has to be repeated, so its effects may be incomplete. Replace it
-      // with a batch that only records the failure of the stopped function, if any. All requests
-      // stay queued.
+      // The time limit has stopped the batch, or a function has changed a built-in object of
+      // JavaScript and the batch must run again. Either way, discard the batch's effects, and leave
+      // all requests queued. If a function was stopped, the replacement batch records only that
+      // function's failure.
       round.pending.clear()
       round.batch = new Batch(this.#context, round.nowMs)
       if (round.running !== undefined && slow.wasStopped(round.running[1]))
@@ -312,8 +321,8 @@ export class Executor {
   }
 
   /**
-   * Runs due timers, and then queued requests until the batch is full. Timers stop once they have
-   * used half of the batch's time or size, so that requests do not starve.
+   * Runs due timers, and then queued requests until the batch is full. No further timer starts once
+   * the batch has used half of its time or size limit, so that requests do not starve.
    */
   #fill(round: Round): void {
     const { host, machine } = this.#context
@@ -325,8 +334,9 @@ export class Executor {
     const skipsTimers = nowMs === undefined || (this.#isTurnOfRequests && this.#requests > 0)
     for (const timer of skipsTimers ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
       if (this.#perform(round, { type: 'timer', ...timer }) === undefined || isFull(0.5)) break
-    // If the timers were slow, start no requests in this batch. Some `Clock` implementations apply
-    // the time limit to the whole batch, so a later function would get too little time.
+    // If the timers were slow, start no requests in this batch. On a host without a watchdog
+    // thread, all functions of a batch share one time limit, so the requests would get too little
+    // time.
     this.#isTurnOfRequests = !!round.running && host.clock.now() - beganMs > BATCH_MS_MAX
     if (this.#isTurnOfRequests) return
     for (const job of this.#jobs) {
@@ -335,8 +345,8 @@ export class Executor {
       for (let at = job.results.length; at < job.requests.length; at++) {
         results.push(this.#resultOf(round, job, at))
         if (round.running?.[0].type === 'migrate' && isFull(0.5)) {
-          // Commands must not wait behind background migrations, so skip the rest of this job.
-          // `RecordSweep` submits the skipped records again.
+          // Commands must not wait behind background migrations, so skip the rest of this job. The
+          // background job (`RecordSweep`) will request the skipped migrations again.
           while (job.results.length + results.length < job.requests.length)
             results.push(NOT_MIGRATED)
           if (!isFull(1)) break
@@ -365,8 +375,9 @@ export class Executor {
 
   /**
    * Runs a call, timer or migration in the batch, and returns its response. The work fails without
-   * running if it was recently stopped at its time limit, or if its host has failed twice while
-   * running it. Returns `undefined` if it must wait for a slow function on another host.
+   * running if it was recently stopped at its time limit, or if it has been interrupted twice by
+   * the failure of a host. Returns `undefined` if the work must wait for a slow function on another
+   * host.
    */
   #perform(round: Round, work: Work): string | undefined {
     const { machine, slow } = this.#context
@@ -378,8 +389,8 @@ export class Executor {
     const option = isMigration ? recordLimitOf(limits) : 'functionTimeoutMs'
     let failure: Error | undefined
     if (slow.wasStopped(run)) failure = stoppedError(what, limits, option)
-    // A migration runs again however often its host has failed, because the record is unusable
-    // until it is migrated.
+    // A migration runs again no matter how often host failures have interrupted it, because its
+    // record is unusable until it is migrated.
     else if (!isMigration && wasInterruptedTwice(machine.timersOf(), run.id))
       failure = interruptedError(what)
     else if (slow.mustWait(run)) return undefined
@@ -391,9 +402,10 @@ export class Executor {
   }
 
   /**
-   * Describes a call or timer for the tracking of slow functions. A timer's id includes its due
-   * time, so each firing of a repeating timer has its own id. The id must have the format that
-   * release 0.4.0 stores when a host fails during a timer.
+   * Returns the `Run` that identifies a call or timer to the watchdog and to other hosts. For a
+   * timer, the run's id includes the due time, so each firing of a repeating timer has its own id.
+   * If a host fails while it runs a timer, that id is stored in the state. Release 0.4.0 stores
+   * such ids too, so their format must not change.
    */
   #runOf(work: Exclude<Work, MigrateRequest>): Run {
     const { machine, runOf } = this.#context
@@ -405,8 +417,8 @@ export class Executor {
   }
 
   /**
-   * Moves a user's jobs to the end of the queue, so that one user's slow commands do not make those
-   * of other users time out.
+   * Moves a user's jobs to the end of the queue, so that one user's slow commands do not cause
+   * timeouts for other users.
    */
   #endTurnOf(user: string | undefined): void {
     if (this.#jobs.length > 1)
@@ -435,9 +447,10 @@ export class Executor {
 }
 
 /**
- * Adds a final result to a job. If the job's responses exceed the size of one response message, the
- * response is replaced with `OUTCOME_UNKNOWN`. This keeps one job from holding hundreds of
- * megabytes. The session has stored the response, so the client gets it by retrying.
+ * Adds a final result to a job. If the job's responses together no longer fit into one message, the
+ * new response is replaced with an `OUTCOME_UNKNOWN` error. This keeps one job from holding
+ * hundreds of megabytes. The client's session has stored the real response, so the client gets it
+ * by retrying.
  */
 function addResult(job: Job, result: Result): void {
   const isResponse = typeof result === 'string'

@@ -1,6 +1,6 @@
-// The error with which a command or query sends data to its caller. Only errors of this class have
-// their `details` sent, because the errors of many libraries also have a property `details`, which
-// may hold data that the caller must not see.
+// The error with which a command or query sends data to its caller. The caller receives `details`
+// only from errors of this class. The errors of many libraries also have a property `details`, and
+// those may hold data that the caller must not see.
 import { copyOf } from '../../json/values.ts'
 
 /** The maximum length of an error's `code`, and of its `details`, in characters of JSON. */
@@ -20,9 +20,10 @@ export interface ApplicationErrorOptions {
 }
 
 /**
- * An error of a command or query whose `details` reach every caller, including remote callers.
+ * An error that a command or query can throw to send `details` to its caller, even to a remote
+ * caller.
  *
- * Other errors keep only their `name`, `message` and `code`.
+ * From any other error, the caller receives only the `name`, `message` and `code`.
  *
  * @example
  * ```ts
@@ -59,8 +60,8 @@ export class ApplicationError extends Error {
     // Set the class name explicitly, because bundlers rename classes, and Node prints an error with
     // the name of its class.
     Object.defineProperty(this, 'name', { value: 'ApplicationError' })
-    // Make `instanceof` test for `BRAND` instead of the prototype, because a store's module may
-    // import another copy of this package than its host does.
+    // Make `instanceof` test for `BRAND` instead of the prototype, because the module that defines
+    // a store and the host that runs it may import different copies of this package.
     Object.defineProperty(this, Symbol.hasInstance, {
       value(this: unknown, value: unknown): boolean {
         return this === ApplicationError
@@ -71,7 +72,10 @@ export class ApplicationError extends Error {
   }
 }
 
-/** A copy of an error's `code` or `details`. Throws unless the value is JSON within the limit. */
+/**
+ * Returns a copy of an error's `code` or `details`. Throws if the value is not JSON or is longer
+ * than `ERROR_DATA_LENGTH_MAX`.
+ */
 export function errorData(value: unknown, name: string): unknown {
   if (value === undefined) return undefined
   const json = JSON.stringify(copyOf(value, name))

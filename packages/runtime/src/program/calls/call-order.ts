@@ -1,20 +1,22 @@
 // Keeps a client's commands to each key in call order, without waiting for responses (ADR 105).
 //
-// The host enforces the order: each command names its predecessor, and the host refuses a command
-// that arrives too early. This file keeps such refusals rare. As in a go-back-N protocol, when an
-// attempt to send a command fails, the later commands of the same key are held back until the
-// failed command has been sent again.
+// The host enforces the order. Each command names its predecessor, which is the client's previous
+// command to the same key. The host refuses a command that arrives before its predecessor. This
+// file keeps such refusals rare: when an attempt to send a command fails, the later commands to the
+// same key are held back until the failed command has been sent again.
 //
-// A command that the client abandons without a response is called a gap. It may still be in flight,
-// and must not run after its successor. The next command of the key therefore lists the gaps. The
-// host then closes each gap: it ensures that the abandoned command never runs.
+// A command that the client abandons without a response is called a gap. A gap might still reach
+// the host, but must not run after a later command to its key. The next command to that key
+// therefore lists the gaps. The host then closes each gap: it ensures that the abandoned command
+// can no longer run.
 //
-// A gap is also closed once it is below the session's floor, the lowest sequence number that the
-// client still waits for. Relying on the floor alone would close only one gap per round trip.
+// Each request also carries the floor, which is the lowest sequence number that the client still
+// waits for. The host closes all gaps below the floor. Without the list of gaps, however, the floor
+// would close only one gap per round trip.
 
 /**
  * The maximum number of gaps that one command can list. A command with more gaps waits until the
- * session's floor has passed them.
+ * floor has risen above enough of them.
  */
 export const SKIPS_MAX = 64
 
@@ -36,7 +38,10 @@ export interface OrderedCall {
   next: OrderedCall | undefined
   /** Whether this command is in flight, and was sent after all earlier commands of its key. */
   isSent: boolean
-  /** Sends the command. It is set while the command is held back, and must not throw. */
+  /**
+   * A function that sends the command, and must not throw. It is set only while the command is held
+   * back.
+   */
   resume: (() => void) | undefined
 }
 
@@ -114,8 +119,9 @@ export class CallOrder {
 }
 
 /**
- * Returns the JSON properties `after`, `skips` and `follows` of a command's request, as far as they
- * are needed. They tell the host which commands precede this command.
+ * Returns the JSON properties of a request that tell the host which commands precede this command.
+ * `after` is the predecessor, `skips` lists the gaps, and `follows` is the pending command before
+ * the gaps. Properties that are not needed are omitted.
  */
 export function orderOf({ after = 0, gaps, previous }: OrderedCall, floor: number): string {
   if (after < floor) return ''
@@ -126,8 +132,8 @@ export function orderOf({ after = 0, gaps, previous }: OrderedCall, floor: numbe
 }
 
 /**
- * Sends `first` and the commands after it, as long as they are held back. They are sent
- * synchronously, so that they share one message.
+ * Sends the held-back commands, starting at `first` and stopping at a command that is not held
+ * back. The commands are sent synchronously, so that they share one message.
  */
 function resumeFrom(first: OrderedCall | undefined): void {
   for (let call = first; call?.resume !== undefined; call = call.next) {

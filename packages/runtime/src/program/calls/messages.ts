@@ -1,5 +1,9 @@
-// The JSON requests and responses between a client and the group that runs its commands and
-// queries. Release 0.2.0 wrote the requests themselves to the log.
+// The JSON requests and responses between a client and the group of replicas that runs its commands
+// and queries.
+//
+// A client numbers its commands within a session, so that the group can recognize retries. A
+// gateway is a host that accepts the calls of remote clients. Hosts of different releases can run
+// in one cluster, so some comments say how an older release treats a message.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import { BytePool } from '@quorate/core/internal'
 import { checkedJson, isContainer } from '../../json/values.ts'
@@ -13,7 +17,10 @@ const RESPONSE_LENGTH_MAX = 1_048_576
  * may exceed this limit. The client retries the requests whose responses were omitted.
  */
 export const RESPONSES_LENGTH_MAX = 262_144
-/** Matches a response whose error has a type that JavaScript itself or an assertion throws. */
+/**
+ * Matches a response whose error is one of JavaScript's built-in error types or an assertion error.
+ * Such an error counts as a bug.
+ */
 const BUG_NAMES = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
 const [pool, encoder] = [new BytePool(), new TextEncoder()]
 
@@ -22,28 +29,30 @@ const [pool, encoder] = [new BytePool(), new TextEncoder()]
  * array cannot represent `undefined`.
  */
 export interface Invocation {
-  /** Identifies one call of a query across its retries. Release 0.4.0 does not send this field. */
+  /**
+   * Identifies a query call. All retries of the call have the same value. Release 0.4.0 does not
+   * send this field.
+   */
   readonly call?: string | undefined
   readonly name: string
   readonly args: ArrayLike<unknown>
-  /** The key that the call is for. The executing host checks that it belongs to the shard. */
+  /** The key that the call is for. The executing host checks that the key belongs to the shard. */
   readonly key?: string | undefined
   /**
-   * The caller's user name. A gateway, which is a host that accepts the calls of remote clients,
-   * must overwrite whatever the client has sent in this field.
+   * The caller's user name. A gateway must overwrite whatever the client has sent in this field.
    */
   readonly user?: string | undefined
   /**
-   * Marks a call from a host's own process. Such a call may run internal functions, and receives
-   * the stacks of errors. A gateway must remove this field from remote calls.
+   * Marks a call from a host's own process. Such a call is allowed to run internal functions, and
+   * receives the stacks of errors. A gateway must remove this field from remote calls.
    *
    * Marking the remote calls instead would be unsafe: a gateway of release 0.3.0 would not set the
    * mark, so its remote clients would be trusted.
    */
   readonly isFromHost?: true
   /**
-   * Set for a query that runs on all records with this key prefix. Such a query has no result for a
-   * key that does not exist.
+   * A key prefix. It is set if the query runs on every record whose key has that prefix. Such a
+   * query has no result for a key that does not exist.
    */
   readonly each?: string | undefined
 }
@@ -61,27 +70,32 @@ export interface CallRequest extends Invocation {
    */
   readonly after?: number | undefined
   /**
-   * The sequence numbers of calls that the client has abandoned, up to and including `after`. The
-   * host ensures that they never run. Release 0.5.0 ignores this field and waits for `after`.
+   * The sequence numbers of earlier commands to the same key that the client has abandoned without
+   * a response. The last of them is `after`. The host ensures that these commands can no longer
+   * run. Release 0.5.0 ignores this field and waits for `after`.
    */
   readonly skips?: readonly number[] | undefined
   /** If `skips` is set, the sequence number of the call to wait for instead of `after`. */
   readonly follows?: number | undefined
   /**
    * Makes the command run again if the stored response to its idempotency key is an error. Only
-   * tasks set this field, and gateways remove it; see `retried-refusals.ts`.
+   * calls made by tasks have this field, and gateways remove it; see `retried-refusals.ts`.
    */
   readonly repeatsRefusal?: true | undefined
-  /** Marks a call from an end user. Sessions store only a limited amount for each such user. */
+  /**
+   * Marks a call from an end user. The group limits how many responses it stores for the sessions
+   * of each end user.
+   */
   readonly isEndUser?: true | undefined
   /**
-   * Identifies the call across sessions. This field and `bytesMax` may be sent only if all hosts
-   * support the tables in `caller-tables.ts`.
+   * Lets the group recognize a retry even in another session. Do not send this field or `bytesMax`
+   * unless all hosts support them; see `caller-tables.ts`.
    */
   readonly idempotencyKey?: string | undefined
   /**
-   * The maximum number of bytes that the user may store in the shard. A user with this limit also
-   * cannot use the last part of the host's quota, which is reserved for other callers.
+   * The maximum number of bytes that the user may store in the shard. If this field is set, the
+   * call also cannot use the part of the host's storage quota that is reserved for callers without
+   * a limit.
    */
   readonly bytesMax?: number | undefined
 }
@@ -90,13 +104,17 @@ export interface CallRequest extends Invocation {
 export interface OpenRequest extends Pick<Invocation, 'user'> {
   readonly type: 'open'
   readonly nonce: number
-  /** The initial state. It is used only by a group that logs its requests, as release 0.2.0 did. */
+  /**
+   * The application's initial state. A group needs it only if all of its replicas run the commands
+   * from the log, as in release 0.2.0.
+   */
   readonly initial: object
 }
 
 /**
- * An operator's request to delete a timer or its stored failure. The request itself is never
- * written to the log. A host of release 0.3.0 does not know it, and responds with {@link EXPIRED}.
+ * An operator's request to delete a timer, or the stored failure of a timer. Only the resulting
+ * changes are written to the log. A host of release 0.3.0 does not know this request, and responds
+ * with {@link EXPIRED}.
  */
 export interface CancelRequest {
   readonly type: 'cancel'
@@ -106,8 +124,8 @@ export interface CancelRequest {
 }
 
 /**
- * A request to retry or dismiss a failed timer or task. The request itself is never written to the
- * log. A host of release 0.4.0 does not know it, and responds with {@link EXPIRED}.
+ * A request to retry or dismiss a failed timer or task. Only the resulting changes are written to
+ * the log. A host of release 0.4.0 does not know this request, and responds with {@link EXPIRED}.
  */
 export interface ResolveRequest extends Omit<CancelRequest, 'type'> {
   readonly type: 'resolve'
@@ -123,8 +141,8 @@ export interface ResolveRequest extends Omit<CancelRequest, 'type'> {
 export const RESOLVED = '{"value":true}'
 
 /**
- * The leader's request to migrate a record or add its missing default fields. The request itself is
- * never written to the log.
+ * The leader's request to migrate a record, or to add the fields of the store's `perKey` state that
+ * the record lacks. Only the resulting changes are written to the log.
  */
 export interface MigrateRequest {
   readonly type: 'migrate'
@@ -162,19 +180,24 @@ export interface Response {
 /** The response to a call whose session has ended. */
 export const EXPIRED = '{"expired":true}'
 
-/** The response to a call that has not run, because it arrived before its predecessor. */
+/**
+ * The response to a call that has not run, because it arrived before the client's previous command
+ * to the same key.
+ */
 export const EARLY = '{"early":true}'
 
 /**
- * The response to a slow query that has not run, and must be retried. A host of release 0.3.0 does
- * not retry the query, and passes this error to its caller.
+ * The response to a query that has not run and must be retried, for example because a slow run of
+ * the same query is blocking another host. A host of release 0.3.0 does not retry the query, and
+ * passes this error to the caller.
  */
 export const POSTPONED =
   '{"error":{"name":"QuorateError","message":"the query is slow, and waits while a slow function blocks a host","code":"UNAVAILABLE"}}'
 
 /**
  * The response to a request that has not run, because a reshard has permanently stopped its shard.
- * The field `isMoved` distinguishes it from any error that an application's function can throw.
+ * The field `isMoved` distinguishes this response from any error that an application's function can
+ * throw.
  */
 export const MOVED =
   '{"error":{"name":"QuorateError","message":"the store was resharded: retry, with a client of the same release as the hosts","code":"CROSS_SHARD"},"isMoved":true}'
@@ -211,7 +234,7 @@ export function valueResponse(value: unknown): string {
   return value === undefined ? '{}' : `{"value":${checkedJson(value, 'the result')}}`
 }
 
-/** Encodes the result of the function `name` as a response. Throws if it is too long. */
+/** Encodes the result of the function `name` as a response. Throws if the response is too long. */
 export function resultResponse(name: string, value: unknown): string {
   const response = valueResponse(value)
   if (response.length <= RESPONSE_LENGTH_MAX) return response
@@ -219,14 +242,14 @@ export function resultResponse(name: string, value: unknown): string {
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** Encodes a value that a function has thrown as a response. */
+/** Creates the response for a value that a function has thrown. */
 export function errorResponse(thrown: unknown): string {
   return JSON.stringify({ error: errorOf(thrown), isBug: isFromPlatform(thrown) || undefined })
 }
 
 /**
- * Whether an error comes from Node or from a time limit. The error's `code` alone cannot show this,
- * because applications use similar codes.
+ * Whether Node raised the error, or the error reports that a function was stopped before it
+ * finished. The error's `code` alone cannot show this, because applications use similar codes.
  */
 function isFromPlatform(thrown: unknown): boolean {
   try {
@@ -262,8 +285,8 @@ export function replayedErrorResponse(thrown: unknown): string {
 }
 
 /**
- * Returns the parts of a thrown value that callers receive. This never throws, because an exception
- * here would fail the other calls of the batch.
+ * Returns the parts of a thrown value that callers receive. This function never throws, because an
+ * exception here would also fail the other calls that run in the same batch.
  */
 export function errorOf(thrown: unknown): Required<Response>['error'] {
   try {
@@ -287,7 +310,7 @@ function textOf(value: unknown): string | undefined {
 
 /**
  * Returns a JSON copy of an error's `code` or `details`. Returns `undefined` if the value is not
- * JSON or is too large, so that the caller still gets the rest of the error.
+ * JSON or is too large. The caller of the command or query then still gets the rest of the error.
  */
 function dataOf(value: unknown): unknown {
   try {

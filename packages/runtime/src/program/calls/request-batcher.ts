@@ -7,14 +7,15 @@ import { EARLY, EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
 /**
- * The placeholder lines for a request without a response: either the request has not run, or its
- * outcome is unknown. The client resends such a request in a separate message.
+ * The placeholder lines that a reply has in place of a missing response. They mean that the request
+ * has not run, or that its outcome is unknown. The client resends such a request in a message of
+ * its own.
  */
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 
 /**
- * Sends requests without retrying, and resolves with a response line for each. If it fails although
- * a request may have run, the error must have the code `OUTCOME_UNKNOWN`.
+ * Sends requests without retrying, and resolves with a response line for each request. If sending
+ * fails and any of the requests may have run, the error must have the code `OUTCOME_UNKNOWN`.
  */
 export type SendRequests = (
   requests: readonly string[],
@@ -70,9 +71,10 @@ export function requestBatcher(
     if (response.length > 1) return response
     const again = send([request], options).then(([line = '']) => line)
     if (response === AGAIN.notRun) return again
-    // The first attempt may have run. If the second attempt fails or is refused, report an unknown
-    // outcome. Any other error would tell the client that the call has not run, and the client
-    // could then run it a second time in a new session.
+    // The request may have run the first time that it was sent. If resending it fails, or the host
+    // declines to run it (`EXPIRED` or `EARLY`), report an unknown outcome. Any other error would
+    // tell the client that the request has not run. The client could then open a new session and
+    // run the request a second time.
     const result = await again.catch((error: Error) => error)
     if (typeof result === 'string' && result !== EXPIRED && result !== EARLY) return result
     throw new QuorateError('OUTCOME_UNKNOWN', 'the response was lost', { cause: result })
@@ -94,8 +96,8 @@ export function lengthOf(lines: readonly string[]): number {
 }
 
 /**
- * The size of a message in bytes if it exceeds `limit`, or else `undefined`. Encodes the message
- * only if it might exceed the limit.
+ * Returns the size of a message in bytes if that size exceeds `limit`, and otherwise `undefined`.
+ * The message is encoded only if it might exceed the limit.
  */
 export function sizeOver(lines: readonly string[], limit: number): number | undefined {
   const size = 3 * lengthOf(lines) > limit ? messageOf(lines).length : 0

@@ -1,10 +1,10 @@
-// Decides which refused command a task may run again in its next attempt.
+// Decides whether a command that has refused a task's call runs again when the task is retried.
 //
 // A task can call a store's command with an idempotency key. If the command refuses the call by
 // throwing, the store keeps that error and returns it to every retry. Running the command again
-// would be safe for the store, because a refused command has changed nothing. However, a task that
-// has caught the error may have acted on it, for example with a refund. Such a task must get the
-// same error in every attempt.
+// would be safe for the store, because a refused command has changed nothing. However, a task may
+// have caught the error and acted on it, for example by refunding a payment. Such a task must get
+// the same error in every attempt.
 //
 // The command therefore runs again only if its refusal made the task fail immediately: before the
 // task called a store again, and before it could have awaited any I/O.
@@ -25,8 +25,8 @@ type Select = (where: unknown, options?: { readonly idempotencyKey?: unknown }) 
 /** Tracks the refusals of the calls that one attempt of a task makes through `this.use`. */
 export class AttemptRefusals {
   /**
-   * Identifies the call that was just refused. It is cleared at the task's next call, or after
-   * `PROPAGATION_MICROTASKS`.
+   * Identifies the call that was just refused. It is cleared at the task's next call, or when
+   * `PROPAGATION_MICROTASKS` microtasks have passed.
    */
   latest: string | undefined
   readonly #repeated: string | undefined
@@ -36,7 +36,9 @@ export class AttemptRefusals {
     this.#repeated = repeated
   }
 
-  /** Wraps a client of the store `name`, so that this object sees its calls and their refusals. */
+  /**
+   * Wraps a client of the store `name`, in order to track the client's calls and their refusals.
+   */
   wrap(client: unknown, name: unknown): unknown {
     if (typeof client !== 'object' || client === null) return client
     return new Proxy(client, {
@@ -85,7 +87,10 @@ export class AttemptRefusals {
   }
 }
 
-/** Whether a call with these options runs again if its stored response is a refusal. */
+/**
+ * Whether a call with these options must run its command again if the response stored under its
+ * idempotency key is a refusal.
+ */
 export function repeatsRefusal(options: object): boolean {
   return REPEATS_REFUSAL in options
 }

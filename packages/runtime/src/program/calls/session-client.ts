@@ -1,6 +1,9 @@
-// The client side of a program's commands and queries. It numbers the commands within a session and
-// retries them, so that each command takes effect only once. Commands to the same key take effect
-// in call order. `machine.ts` describes the whole path of a command.
+// The client that calls an application's commands and queries on one group of replicas. It numbers
+// the commands within a session, so that the group recognizes a retry and each command takes effect
+// only once. `machine.ts` describes the whole path of a command.
+//
+// Commands to the same key take effect in call order. A command's predecessor is this client's
+// previous command to the same key.
 import { QuorateError, abortError, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { answered, timeoutOf, within } from '../../time/waiting.ts'
@@ -15,27 +18,30 @@ import type { Obstructed, Pause } from '../../time/retry.ts'
 
 /** The maximum number of commands that one client can have in flight. */
 const CALLS_MAX = 65_536
-/** The longest time that a command waits for an earlier command of its key to be sent. */
+/** The longest time that a command waits for its predecessor to be sent. */
 const TURN_MS_MAX = 60_000
 
 /** How a {@link SessionClient} reaches its group. */
 export interface SessionChannel {
   readonly clock: Clock
   readonly random: Random
-  /** The initial state. It is used only by a group that logs its requests, as release 0.2.0 did. */
+  /**
+   * The application's initial state. A group needs it only if all of its replicas run the commands
+   * from the log, as in release 0.2.0.
+   */
   readonly initial: object
   /**
    * Whether the client runs in a host's process. Such a client receives the stacks of errors, and
-   * may call internal commands.
+   * is allowed to call internal commands.
    */
   readonly isFromHost?: boolean | undefined
   readonly replica?: Obstructed | undefined
   /** Returns the name of the signed-in user of a remote client. */
   readonly user?: (() => string | undefined) | undefined
-  /** Throws unless a command with an idempotency key may be sent now. */
+  /** Throws if commands with an idempotency key cannot be sent at the moment. */
   readonly checkIdempotency?: (() => void) | undefined
   /**
-   * Sends a request without retrying. If it fails although the request may have run, the error must
+   * Sends a request without retrying. If a request fails but may still have run, the error must
    * have the code `OUTCOME_UNKNOWN`.
    */
   send(request: string, options: CallOptions): Promise<string>
@@ -121,10 +127,11 @@ export class SessionClient {
    * application then calls again, the new call has a new sequence number, and both calls may take
    * effect.
    *
-   * Once an attempt may have run, the call is pinned to its session, because only that session can
-   * recognize the retry. For example, call 7 is applied, its response is lost, and the session is
-   * evicted. A new session would apply call 7 again, so the call fails with `OUTCOME_UNKNOWN`
-   * instead. If no attempt can have run, the call is retried in a new session without an error.
+   * After an attempt with an unknown outcome, all retries must use the same session, because only
+   * that session can recognize the retry. For example, call 7 is applied, its response is lost, and
+   * the session is evicted. A new session would apply call 7 again, so the call fails with
+   * `OUTCOME_UNKNOWN` instead. If the session is evicted and it is certain that no attempt has run,
+   * the call is retried in a new session.
    */
   async sendCommand(
     { name, key, hasIdempotencyKey, members }: PreparedCall,
@@ -170,9 +177,9 @@ export class SessionClient {
   }
 
   /**
-   * The lowest sequence number in flight. Each request carries this floor, and the group drops the
-   * stored responses below it. While call 7 is in flight, for example, call 8 carries the floor 7,
-   * which keeps the response for a retry of call 7.
+   * The lowest sequence number in flight, called the floor. Each request carries the floor, and the
+   * group drops the stored responses to the calls below it. For example, while call 7 is in flight,
+   * call 8 carries the floor 7, so the group keeps the response to call 7 for a retry.
    */
   get #floor(): number {
     return this.#pending.values().next().value ?? this.#seq + 1
@@ -207,9 +214,11 @@ export class SessionClient {
     this.#order.failed(place)
     if (response === EARLY) {
       // If the command is refused again although it has no pending predecessor, fail this attempt
-      // instead of resending in a tight loop. This happens with a host of release 0.5.0. Such a
-      // host ignores `skips`, and refuses the command until the floor has passed the abandoned
-      // commands before it. Pending commands of other keys can keep the floor from rising.
+      // instead of resending in a tight loop.
+      //
+      // This happens with a host of release 0.5.0, which ignores the request's list of commands
+      // that the client has abandoned (`skips`). Such a host refuses the command until the floor is
+      // above those commands. Pending commands to other keys can keep the floor from rising.
       if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
       return this.#attempt(command, left, true)
     }
@@ -219,7 +228,9 @@ export class SessionClient {
     })
   }
 
-  /** Sends a command once its predecessor has been sent, or has ended. */
+  /**
+   * Waits until the command's predecessor has been sent or has ended, and then sends the command.
+   */
   #sendInTurn(command: Command, session: string, left: CallOptions): Promise<string> {
     const { place } = command
     const ends = {
@@ -241,19 +252,18 @@ export class SessionClient {
     return this.#channel.send(request, options)
   }
 
-  /**
-   * The options for an attempt that has had to wait, with the timeout reduced to the time left
-   * until the deadline.
-   */
+  /** Returns a copy of the options whose timeout ends no later than the command's deadline. */
   #rest({ deadline }: Command, left: CallOptions): CallOptions {
     const timeoutMs = Math.min(timeoutOf(left), deadline - this.#channel.clock.now())
     return { ...left, timeoutMs: Math.max(1, Math.ceil(timeoutMs)) }
   }
 
   /**
-   * Returns the first JSON properties of a command's request. A remote request with an idempotency
-   * key has the type `idempotent`. A gateway of release 0.4.0 refuses that unknown type, whereas it
-   * would silently drop an unknown property.
+   * Returns the first JSON properties of a command's request.
+   *
+   * A remote request with an idempotency key has the type `idempotent`. A host of release 0.4.0
+   * does not support these keys. The unknown type makes it refuse the request, instead of silently
+   * dropping the key.
    */
   #headOf(idempotencyKey: string | undefined, isRepeat: boolean): string {
     const madeBy = this.#channel.user?.()
@@ -271,9 +281,9 @@ export class SessionClient {
   }
 
   /**
-   * Opens a session. Concurrent calls share one open request, so that request gets no caller's
-   * abort signal. The request needs no deduplication: at worst, a retry leaves an unused session,
-   * which is evicted later.
+   * Opens a session. Concurrent calls share one `open` request, so no single caller's signal can
+   * abort that request. The request needs no deduplication: at worst, a retry leaves an unused
+   * session, which is evicted later.
    */
   async #open(options: CallOptions): Promise<string> {
     const { clock, random, initial } = this.#channel
@@ -296,8 +306,8 @@ function notInTurn(): QuorateError {
 }
 
 /**
- * Serializes the name, key and arguments of a call as JSON properties without braces. Call this
- * only once for each call, because the application may change the arguments before a retry.
+ * Serializes the name, key and arguments of a call as JSON properties without braces. Reuse the
+ * result for all retries, because the application may change the arguments in the meantime.
  */
 export function invocationOf(name: string, args: readonly unknown[], key?: string): string {
   let members = ''
@@ -308,8 +318,9 @@ export function invocationOf(name: string, args: readonly unknown[], key?: strin
 }
 
 /**
- * Returns a function that adds a new call id to a query. The id also depends on the time at which
- * the client was created, so that clients with the same random seed get different ids.
+ * Returns a function that adds a unique call id to a query. The id depends on `random` and on the
+ * time at which the client was created, so that clients with the same random seed get different
+ * ids.
  */
 export function queryCalls(clock: Clock, random: Random): (query: string) => string {
   const client = random.fork(`${clock.wallNow()}/${clock.now()}`).uint32()

@@ -2,9 +2,12 @@
 // log, and to callers in a host's own process.
 //
 // A stack reveals file paths and code, so a response includes the stack only if the request has
-// `isFromHost`. A remote client cannot set that field: since release 0.3.0, the host that receives
-// a remote request rebuilds it from the allowed fields. Sessions store the response without the
-// stack, so stacks never appear in the responses to retries, the replicated log or backups.
+// `isFromHost`. A remote client cannot set that field, because the host that receives a remote
+// request copies only the allowed fields.
+//
+// A shard stores each command's response in the client's session, in case the client retries. The
+// stored response has no stack, so stacks never appear in the replicated log, in backups or in the
+// responses to retries.
 import type { LogFields } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import { isBugResponse } from './messages.ts'
@@ -23,7 +26,7 @@ const STACK_LENGTH_MAX = 4_096
 const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }
 const LOG_EVERY_MS = 10_000
 
-/** A function that has thrown. */
+/** Describes one run of a function that has thrown. */
 export interface Failure {
   readonly kind: 'command' | 'query' | 'timer' | 'migration'
   /** The name of the function. For a migration, the key of the record. */
@@ -31,17 +34,20 @@ export interface Failure {
   /** The error response, as created by `errorResponse`. */
   readonly failure: string
   readonly thrown?: unknown
-  /** Set for a timer that was refused for lack of space, and will run again. */
+  /** Set if a timer's command was refused for lack of storage space. The timer will fire again. */
   readonly isWaiting?: boolean | undefined
 }
 
-/** A function that has run in a batch, and may have thrown. */
+/** Describes one run of a function. `failure` is `undefined` if the function has succeeded. */
 export type Outcome = Omit<Failure, 'failure'> & { readonly failure: string | undefined }
 
-/** The state of the log's rate limit, by function and log level. */
+/**
+ * The rate limit of log messages for each function and log level: until when further messages are
+ * suppressed, and how many have been suppressed so far.
+ */
 type Pauses = Map<string, { readonly untilMs: number; suppressed: number }>
 
-/** The log rate limits by host and program. All shards of a store on one host share them. */
+/** The rate limits by host and store. All shards of a store on one host share the same limits. */
 const pausesByHost = new WeakMap<object, WeakMap<Program, Pauses>>()
 
 /** The stack of a thrown value, if it has one. Never throws. */
@@ -57,15 +63,19 @@ export function stackOf(thrown: unknown): string | undefined {
   }
 }
 
-/** Adds the stack of an unexpected error to its response, if the caller is a host. */
+/**
+ * Adds the error's stack to an error response, if the error indicates a bug and the caller runs in
+ * a host's own process.
+ */
 export function withStack(response: string, call: Invocation, thrown: unknown): string {
   if (call.isFromHost !== true || !isBugResponse(response)) return response
   return JSON.stringify({ ...(JSON.parse(response) as Response), stack: stackOf(thrown) })
 }
 
 /**
- * Logs a failure with its stack, rate-limited. A deliberate refusal is logged at debug level,
- * unless it comes from a timer or migration, which has no caller to receive the error.
+ * Logs a failure with its stack, subject to the rate limit. An error that does not indicate a bug
+ * counts as a deliberate refusal of the call, and is logged at debug level. Failures of timers and
+ * migrations are logged at a higher level, because no caller receives their errors.
  */
 export function logFailure(
   context: Reporter,
@@ -96,7 +106,10 @@ export function logFailure(
   )
 }
 
-/** Reports each function of an applied batch to `onRun` for the metrics, and logs the failures. */
+/**
+ * Reports the functions that ran in a committed batch of requests. It calls `onRun` to update the
+ * metrics, and logs the failures.
+ */
 export function reportOutcomes(context: Reporter, outcomes: readonly Outcome[]): void {
   for (const { kind, name, failure, thrown, isWaiting } of outcomes) {
     if (kind !== 'migration' && !isWaiting) context.onRun?.(kind, failure !== undefined)

@@ -1,6 +1,12 @@
-// Keeps a shard's `CallerTables` on disk instead of in the in-memory tree. The table `receipts`
-// holds the response to each idempotency key until it expires. The table `charges` holds the bytes
-// that each user has added to each record.
+// Keeps a shard's `CallerTables` on disk instead of in memory. There are two tables:
+//
+// - `receipts` holds the response to each call that has an idempotency key. Each such receipt is
+//   kept until it expires.
+// - `charges` holds the number of bytes that each user has added to each record.
+//
+// A third table, `derived`, holds indexes of these two. One index has an "expiry row" for each
+// receipt, sorted by expiry time. Only the earliest expiry rows are loaded into memory. The
+// "horizon" is the key at which the loaded rows end.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Tree } from '../../json/tree.ts'
@@ -13,21 +19,22 @@ import type { DiskMembers, Found } from './disk-members.ts'
 import { idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
 /**
- * The key prefixes of three indexes in the table `derived`: the total bytes of each user, the ids
- * of the charges on each record, and the receipts in order of expiry.
+ * The key prefixes of the three indexes in the table `derived`. `USER` holds the total bytes of
+ * each user, `CHARGES` holds the ids of the charges on each record, and `EXPIRY` holds the expiry
+ * rows.
  */
 const [USER, CHARGES, EXPIRY] = ['a', 'c', 'e']
 
 export class DiskCallers extends CallerTables {
   readonly #members: DiskMembers
   readonly #onLoaded: () => void
-  /** The keys of the {@link EXPIRY} rows before `#horizon`, in order of expiry. */
+  /** The keys of the loaded expiry rows, in order of expiry. */
   readonly #loaded = new Set<RawKey>()
-  /** The key at which the next load of expiry rows starts, or `undefined` if all are loaded. */
+  /** The key at which the next load starts, or `undefined` if all expiry rows are loaded. */
   #horizon: RawKey | undefined
   /**
-   * Set while expiry rows are being loaded. It maps each row that changes in the meantime to true
-   * if the row was added, and to false if it was deleted.
+   * Set while expiry rows are being loaded. It records the expiry rows that change during the load.
+   * The value is true if the row was added, and false if it was deleted.
    */
   #changed: Map<RawKey, boolean> | undefined
 
@@ -107,7 +114,8 @@ export class DiskCallers extends CallerTables {
       if (row !== null) this.#setExpiry(id, row as Receipt, true)
       return
     }
-    // Move a changed charge to the end of its record's list, as the in-memory tables do.
+    // Move a changed charge to the end of its record's list of charges, so that the order matches
+    // the in-memory implementation of `CallerTables`.
     const ids = [...(this.chargesOn(key) ?? [])].filter((other) => other !== id)
     if (row !== null) ids.push(id)
     this.#setDerived(CHARGES, key, ids.length > 0 ? ids : undefined)
@@ -120,9 +128,9 @@ export class DiskCallers extends CallerTables {
   }
 
   /**
-   * Updates the loaded expiry rows after a row was added or deleted. If a row is added before the
-   * horizon, the horizon moves back to that row, and the later rows are unloaded. This keeps
-   * `#loaded` small and sorted.
+   * Updates the loaded expiry rows after an expiry row was added or deleted. If the added row sorts
+   * before the horizon, the horizon moves back to that row, and the later rows are unloaded. This
+   * keeps `#loaded` small and sorted.
    */
   #note(row: RawKey, isAdded: boolean): void {
     this.#changed?.set(row, isAdded)

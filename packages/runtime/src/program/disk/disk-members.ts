@@ -1,11 +1,15 @@
-// Stores the large parts of a shard's state in a database: the records, the receipts (responses to
-// idempotency keys) and the charges (bytes stored by each user). These parts are called members,
-// because each is a top-level property of the shard's JSON tree. An instance holds one generation,
-// which is one complete copy of the data. A restore writes a new generation beside the current one.
+// Stores the large parts of a shard's state in a database: the records, the receipts (responses
+// saved under idempotency keys) and the charges (bytes stored by each user). These parts are called
+// members, because each is a top-level property of the shard's JSON state. Each member maps ids to
+// values. The id of a record is the key under which the application stores it.
 //
-// The table `#rows` stores the values under keys called positions, which sort in snapshot order.
-// That is the order of `Object.keys`: integer keys ascending, and then the other keys in insertion
-// order. The table `#keys` maps each key to its position.
+// A `DiskMembers` object holds one generation, which is one complete copy of the members. A restore
+// writes a new generation beside the current one.
+//
+// A row is one entry of a database table. The table `#rows` stores each value under a database key
+// called its position, and the table `#keys` maps each id to that position. Positions sort in the
+// order in which a snapshot lists the values. That is the order of `Object.keys`: first the integer
+// ids in ascending order, and then the other ids in insertion order.
 import { QuorateError, assert, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { damaged } from '../../disk/checked-database.ts'
 import { DiskCaptures } from '../../disk/disk-captures.ts'
@@ -23,16 +27,20 @@ import type { Member } from './snapshot-rows.ts'
 
 /** The maximum number of rows that one range read returns. */
 const PAGE_ROWS = 512
-/** The placeholder value for a row of the table `derived` whose key holds all the information. */
+/**
+ * The value to store in a row of the table `derived` if the row's key holds all the information.
+ */
 export const MARK: Uint8Array = /* @__PURE__ */ Uint8Array.of(46)
 /**
- * No call can store an id longer than this, but a call can look up an id of any length. Such a
- * lookup must return early, because the key encoding has a length limit.
+ * No call to the store can save an id longer than this, but a call can look up an id of any length.
+ * A lookup of a longer id must return early, because the encoding of database keys has a length
+ * limit.
  */
 const ID_LENGTH_MAX = 8_192
 /**
- * The first character of each value in `#keys`, before the position. A key is unlisted if it was
- * deleted, and its record remains only to hold its tasks.
+ * Each value in `#keys` is one of these two characters, followed by the position. An id is unlisted
+ * if the application has deleted its record, but the record remains to hold its tasks. All other
+ * ids are listed.
  */
 const [LISTED, UNLISTED] = ['+', '-']
 
@@ -44,7 +52,7 @@ export interface Found {
   readonly bytes: number
 }
 
-/** A page of rows, and the key at which the next page starts. */
+/** The rows that one range read has returned, and the database key at which to continue. */
 interface Page {
   readonly rows: readonly (readonly [RawKey, Uint8Array])[]
   readonly rest: RawKey | undefined
@@ -54,14 +62,15 @@ export class DiskMembers {
   readonly storage: Records
   readonly generation: Generation
   /**
-   * Indexes that are derived from the rows, such as due times and the bytes of each user. The keys
-   * of each index start with a different letter.
+   * Indexes that are derived from the members, such as the times at which timers are due and the
+   * bytes that each user stores. Each index has its own letter, and all of its keys start with that
+   * letter.
    */
   readonly derived: Table
   readonly captures: DiskCaptures
   /**
-   * The number of non-integer keys that were ever added. It determines the position of the next
-   * such key.
+   * The number of non-integer ids that were ever added. It determines the position of the next such
+   * id.
    */
   added: number
   /**
@@ -89,8 +98,8 @@ export class DiskMembers {
   }
 
   /**
-   * Reads the value of a key. This changes nothing, so a time limit may safely stop it at any
-   * point.
+   * Reads the value of an id. A command that runs too long is stopped at an arbitrary instruction,
+   * possibly inside this method. That is safe, because this method changes nothing.
    */
   read(member: Member, id: string): Found | undefined {
     this.#checkCurrent()
@@ -104,8 +113,8 @@ export class DiskMembers {
   }
 
   /**
-   * Stores the position of a key and whether the key is listed, and returns the position. A new
-   * position is assigned unless `known` is given.
+   * Stores the position of an id and whether the id is listed, and returns the position. Pass an
+   * existing position as `known`. Otherwise this method assigns a new position.
    */
   place(member: Member, id: string, known: RawKey | undefined, isListed: boolean): RawKey {
     assert(id.length <= ID_LENGTH_MAX, 'the keys of records and callers have limits')
@@ -129,12 +138,12 @@ export class DiskMembers {
     if (hadRow) this.#setRow(position, undefined, true)
   }
 
-  /** Scans all keys of a member in sorted order. */
+  /** Scans all ids of a member in sorted order. */
   ids(member: Member): KeyScan {
     return this.#scan(this.#keys, rangeOf(LETTERS[member]), PAGE_ROWS, () => true)
   }
 
-  /** Scans the listed keys of the records in sorted order, starting at `first`. */
+  /** Scans the listed ids of the records in sorted order, starting at `first`. */
   listedIds(first: string, pageRows: number): KeyScan {
     const range = {
       ...rangeOf(LETTERS.state),
@@ -144,8 +153,8 @@ export class DiskMembers {
   }
 
   /**
-   * Scans the index of `derived` that has the prefix `letter`, in sorted order and starting at
-   * `first`. It yields the keys without their prefix.
+   * Scans the index in `derived` whose keys start with `letter`, in sorted order and starting at
+   * `first`. The scan yields the keys without that letter.
    */
   derivedIds(letter: string, first: string = ''): KeyScan {
     const range = { ...rangeOf(letter), start: letter + rawOf(first) }
@@ -169,8 +178,9 @@ export class DiskMembers {
   }
 
   /**
-   * Returns the lines of a snapshot of `saved`, with the large members taken from the database. The
-   * snapshot has the rows at the time of this call, even if it is read after they change.
+   * Returns the lines of a snapshot of the shard. `saved` supplies the small parts of the state,
+   * and the database supplies the members. The snapshot shows the members as they are at the time
+   * of this call, even if they change before the lines are read.
    */
   snapshot(saved: object): AsyncIterable<Uint8Array> {
     return snapshotLines(saved, this.captures.open(this.#rows, ''))
@@ -188,7 +198,7 @@ export class DiskMembers {
         page = read
       })
       // The loop below yields this promise until the page has arrived. The caller may never await
-      // it, so add a handler that prevents an unhandled rejection.
+      // the promise, so add a handler that prevents an unhandled rejection.
       reading.catch(ignore)
       while (page === undefined) yield reading
       for (const [key, row] of page.rows) if (isWanted(row)) yield textOf(key.slice(1))
@@ -212,8 +222,8 @@ export class DiskMembers {
   }
 
   /**
-   * Throws if this generation has been replaced. A read could find its rows partly deleted, which
-   * would look like corruption and stop the replica.
+   * Throws if this generation has been replaced. The rows of a replaced generation may be partly
+   * deleted. A read would mistake that for corruption, and stop the replica.
    */
   #checkCurrent(): void {
     if (!this.isReplaced) return

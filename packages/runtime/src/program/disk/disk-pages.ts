@@ -1,9 +1,11 @@
-// Stores the pages of a backup in the database while a shard receives them for a restore. They are
-// kept on disk because together they can be as large as the shard.
+// During a restore, a shard's backup is uploaded to the shard in chunks called pages. This file
+// keeps those pages in the database, because together they can be as large as the shard.
 //
-// Each upload of a backup has a new number, which is part of its pages' keys, so a later upload
-// never overwrites the pages of an earlier upload. A page is also written before the shard commits
-// a state that counts it. After a crash, all pages that the last commit refers to therefore exist.
+// Each upload has a new number, which is part of the keys of its pages. A later upload therefore
+// never overwrites the pages of an earlier upload.
+//
+// The state that the shard commits to the database includes the number of pages received. Each page
+// is written before the commit that counts it, so no counted page is missing after a crash.
 import { sealedPut } from '../../disk/checked-database.ts'
 import { sortable } from '../../disk/key-encoding.ts'
 import type { Records } from '../../disk/records.ts'
@@ -22,8 +24,8 @@ export class DiskPages implements StagedPages {
 
   async set(page: number, bytes: Uint8Array): Promise<void> {
     const storage = this.#storage
-    // `readRange` is used for this write because it stops the shard if the operation fails, and
-    // makes closing the storage wait for the operation.
+    // Despite its name, `readRange` suits this write. It stops the shard if the write fails, and it
+    // keeps the storage from closing until the write has ended.
     await storage.readRange(() => storage.database.write([sealedPut(this.#keyOf(page), bytes)]))
     this.length = Math.max(this.length, page + 1)
   }
@@ -37,7 +39,9 @@ export class DiskPages implements StagedPages {
   }
 }
 
-/** Deletes the pages of the uploads numbered below `before`. By default, deletes all pages. */
+/**
+ * Deletes the pages of each upload whose number is below `before`. By default, deletes all pages.
+ */
 export function deletePages(
   storage: Pick<Records, 'database' | 'prefix'>,
   before?: number,

@@ -1,10 +1,12 @@
-// Keeps the records of a shard on disk. The property `state` of the in-memory tree is a cache of
-// the records, so commands and committed changes use the same code as for a shard in memory.
+// Keeps the records of a shard on disk. The property `state` of the shard's in-memory JSON tree
+// serves as a cache of the records. The code that runs commands and applies committed changes is
+// therefore the same as for a shard in memory.
 //
-// Reading a record only adds it to the cache. The record's timers, tasks and failures enter the
-// in-memory queues when a change is applied to the record, or when its first timer is nearly due.
-// They leave the queues when the record is evicted. A record with tasks, or with failed timers or
-// tasks, is pinned: it is never evicted.
+// A record can hold timers, tasks, and failures (failed timers and tasks). The shard schedules and
+// tracks these in in-memory queues. Reading a record only adds the record to the cache. Its timers,
+// tasks and failures enter the queues when a change is applied to the record, or when its first
+// timer is nearly due. They leave the queues when the record is evicted from the cache. A record
+// with tasks or failures is pinned: it is never evicted.
 import { QuorateError } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Change } from '../../json/changes.ts'
@@ -23,12 +25,15 @@ import { FailedOnDisk } from './failed-on-disk.ts'
 import { earlier, idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
 /**
- * The key prefixes of three indexes in the table `derived`. `PINNED` lists the pinned records.
- * `DUE` lists the other records by the due time of their first timer. `WITH_TIMERS` lists all
- * records that have timers.
+ * The key prefixes of three indexes in the database table `derived`. `PINNED` lists the pinned
+ * records. `DUE` lists the unpinned records that have timers, ordered by the due time of their
+ * first timer. `WITH_TIMERS` lists all records that have timers.
  */
 const [PINNED, DUE, WITH_TIMERS] = ['p', 't', 'w']
-/** A cached record takes about this much heap, plus twice the length of its key and row. */
+/**
+ * A cached record takes about this many bytes of heap, plus twice the length of its key and twice
+ * its size on disk.
+ */
 const SLOT_BYTES = 300
 /** When due timers are loaded from disk, timers that are due within this time are loaded too. */
 const AHEAD_MS = 1_000
@@ -40,22 +45,23 @@ interface Slot {
   position: RawKey | undefined
   hasRow: boolean
   isListed: boolean
-  /** The key of the record's row in the index {@link PINNED} or {@link DUE}, if it has a row. */
+  /** The record's index key in {@link PINNED} or {@link DUE}, if either index lists the record. */
   wake: RawKey | undefined
-  /** Whether the record has a row in the index {@link WITH_TIMERS}. */
+  /** Whether the index {@link WITH_TIMERS} lists the record. */
   hasTimers: boolean
   bytes: number
   /** Whether the record's timers, tasks and failures are in the in-memory queues. */
   isQueued: boolean
   /**
    * Whether the record was changed again after it entered the queues. If so,
-   * {@link DiskRecords.trim} clears this flag and skips the record once, instead of evicting it.
+   * {@link DiskRecords.trim} clears this flag instead of evicting the record.
    */
   isUsed: boolean
 }
 
 /**
- * The summary of the records that is saved with each commit, so that a restart need not scan them.
+ * A summary of the records. It is saved with each database commit, so that the host need not scan
+ * the records after a restart.
  */
 export interface SavedRecords {
   readonly size: number
@@ -86,31 +92,38 @@ export class DiskRecords extends RecordIndex {
   readonly #pinned = new Map<string, Slot>()
   /** The estimated heap size of the entries in `#slots`. */
   #bytes = 0
-  /** The bytes of all pinned records, including those that are still in `#slots`. */
+  /**
+   * The estimated heap size of all pinned records, including those that `trim` has not yet moved
+   * from `#slots` to `#pinned`.
+   */
   #pinnedBytes = 0
   #isTrimQueued = false
   /**
-   * The key in the index {@link DUE} at which the next load starts. All records with earlier rows
-   * are already in the queues. It is `undefined` if there is nothing to load.
+   * The key in the index {@link DUE} at which the next load of due timers starts. The records with
+   * earlier index keys are already in the queues. The value is `undefined` if there is nothing to
+   * load.
    */
   #horizon: RawKey | undefined
   /**
-   * Set while due timers are being loaded. Its `horizon` is the earliest {@link DUE} row among the
-   * records that were evicted during the load.
+   * Set while due timers are being loaded. `horizon` is the earliest {@link DUE} index key among
+   * the records that were evicted during the load.
    */
   #loading: { horizon: RawKey | undefined } | undefined
   /**
-   * The keys of the records that the last load has queued. They are not evicted while they have
-   * timers, because a small cache would otherwise evict and reload them endlessly before the timers
-   * fire.
+   * The keys of the records whose timers the last load has added to the queues. These records are
+   * not evicted while they have timers. Otherwise a small cache could evict and reload them
+   * endlessly before their timers fire.
    */
   #loaded: ReadonlySet<string> = new Set()
-  /** Identifies this host's program by its version and its initial record. */
+  /**
+   * Identifies this host's program (the application's definition of the store) by its version and
+   * its initial record.
+   */
   readonly #signature: string
   /**
-   * The signature of a program for which all records are known to be up to date: they have its
-   * version and all its fields. If it equals `#signature`, a new leader need not scan the records
-   * for migration.
+   * The signature of a program that all records are known to fit. A record fits a program if it has
+   * the program's version and all fields of the program's initial record. If this value equals
+   * `#signature`, a new leader need not scan for records to migrate.
    */
   #fits: string | undefined
   #unfitWrites = 0
@@ -198,7 +211,7 @@ export class DiskRecords extends RecordIndex {
     if (!this.dirty.has(key)) this.dirtyBytes += slot.bytes
     this.dirty.add(key)
     if (change[1].length <= 2) this.#place(key, slot)
-    // The error can be ignored, because a failed read stops the replica.
+    // Ignore a rejection, because a failed disk read already stops the replica.
     this.failed.replaceExample()?.catch(ignore)
     return key
   }
@@ -215,7 +228,10 @@ export class DiskRecords extends RecordIndex {
     if (!isPinned(slot)) this.#evict(key, slot)
   }
 
-  /** Writes the changed records to the tables, which buffer them until the next commit. */
+  /**
+   * Writes the changed records to the tables. The tables buffer these writes until the next
+   * database commit.
+   */
   writeDirty(): void {
     for (const key of this.dirty) this.#write(key, this.#slotOf(key))
     this.dirty.clear()
@@ -230,8 +246,8 @@ export class DiskRecords extends RecordIndex {
   }
 
   /**
-   * Initializes this object from the tables that an earlier process has written. The only records
-   * that it reads are the pinned records, and one record whose migration has failed.
+   * Initializes this object from the tables that an earlier process has written. It reads only the
+   * pinned records and, if migrations of records have failed, one such record as an example.
    */
   async open({ size, versions, failed, timers, fits }: SavedRecords): Promise<void> {
     this.size = size
@@ -248,8 +264,9 @@ export class DiskRecords extends RecordIndex {
   }
 
   /**
-   * Evicts records without unwritten changes, if the cache exceeds its budget. This must not be
-   * called while a batch of commands is running, because the batch changes the cached objects.
+   * Evicts records if the cache exceeds its budget. Records with unwritten changes are kept. Do not
+   * call this method while a batch of commands is running, because the batch changes the cached
+   * objects.
    */
   trim(): void {
     this.#isTrimQueued = false
@@ -289,9 +306,11 @@ export class DiskRecords extends RecordIndex {
   }
 
   /**
-   * Returns the cache entry of a key, and reads the record from disk if it is not cached. A time
-   * limit may safely stop this at any point, because the record counts as cached only once its
-   * entry is in `#slots`.
+   * Returns the cache entry of a key, and reads the record from disk if it is not cached.
+   *
+   * This method can run as part of a command or query. If that function exceeds its time limit, a
+   * watchdog thread stops it between any two instructions. Such a stop is safe here, because the
+   * record counts as cached only after its entry has been added to `#slots`.
    */
   #slotOf(key: string): Slot {
     const cached = this.#slots.get(key) ?? this.#pinned.get(key)
@@ -342,9 +361,10 @@ export class DiskRecords extends RecordIndex {
   }
 
   /**
-   * Assigns a position to a new record, or removes the position of a deleted record. Positions
-   * order the records in a snapshot. They are assigned as changes are applied, so that the order
-   * equals the key order of a plain object.
+   * Assigns a position to a new record, or removes the position of a deleted record. A position is
+   * the database key under which a record is stored, and determines the record's place in a
+   * snapshot. Positions are assigned in the order in which changes are applied, so that a snapshot
+   * lists the records in the same order as a plain object would.
    */
   #place(key: string, slot: Slot): void {
     const record = this.records[key]
@@ -378,8 +398,8 @@ export class DiskRecords extends RecordIndex {
     if (isPinned(slot)) this.#pinnedBytes += slot.bytes
     const isUnfit = this.#isUnfit(record)
     if (isUnfit) this.#unfitWrites++
-    // An outdated record invalidates `#fits`. If `#fits` names another program than this host runs,
-    // any write invalidates it, because this host cannot check the record against that program.
+    // Reset `#fits` if the record does not fit this host's program. Also reset it if it names a
+    // different program, because this host cannot check the record against that program.
     if (isUnfit || this.#fits !== this.#signature) this.#fits = undefined
   }
 
@@ -421,12 +441,13 @@ function hasTimers(record: StoredRecord | undefined): boolean {
 }
 
 /**
- * Returns the key of the index row that causes a record to be loaded into the queues. A record with
- * only ordinary timers gets a {@link DUE} row, and is loaded when its first timer is due. A record
- * with other work gets a {@link PINNED} row, and is loaded at startup.
+ * Returns the index key that causes a record to be loaded into the queues. A record that has only
+ * ordinary timers is listed in {@link DUE}, and is loaded when its first timer is due. A record
+ * that has tasks, failures or a timer with an `overdraft` (a task result stored beyond the quota)
+ * is listed in {@link PINNED}, and is loaded at startup.
  *
- * If the record's migration has failed, its ordinary timers get no row. They cannot fire until a
- * change repairs the record, and that change loads the record.
+ * A record whose migration has failed is not listed in {@link DUE}. Its timers cannot fire until a
+ * change repairs the record, and applying that change loads the record into the queues.
  */
 function wakeOf(key: string, { timers, failure }: StoredRecord): RawKey | undefined {
   let at = Infinity

@@ -1,9 +1,14 @@
 // Keeps the state of a shard in a database, for a store with `perKey` (ADR 118).
 //
-// Changes are buffered in memory. A commit writes them to the database together with the root, a
-// single value that holds the applied index and all state of bounded size: the version and
-// revision, the sessions and some counters. The root also names the current generation, which is
-// the set of tables that holds the records. Restoring a snapshot fills a new generation.
+// Changes are buffered in memory until a commit writes them to the database. Each commit also
+// writes the root. The root is a single value that holds the index of the last applied log entry,
+// and the parts of the state whose size is bounded, such as the client sessions.
+//
+// The records are stored in a set of tables called a generation, and the root names the current
+// generation. Restoring a snapshot fills a new generation.
+//
+// A backup is restored differently from a snapshot: it is first uploaded through the log in pages,
+// which are kept in the database. These uploads are numbered in ascending order.
 import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
@@ -27,21 +32,22 @@ import { BUFFERED_BYTES_MAX, fillTables } from './fill-tables.ts'
 import type { DiskParts } from './fill-tables.ts'
 
 /**
- * A commit starts after this many changed records, bytes of changed records, or bytes of log
- * entries. These limits bound the heap usage, and the amount of log to apply again after a restart.
+ * A commit starts when any of these limits is reached: the number of changed records, the bytes of
+ * changed records, or the bytes of applied log entries. The limits bound the heap usage, and the
+ * amount of log to apply again after a restart.
  */
 const COMMIT = { records: 256, recordBytes: 4_194_304, bytes: 524_288 }
 /**
- * Applying entries pauses until the current disk write ends, once the buffered changes reach this
- * multiple of a commit limit.
+ * If the buffered changes reach this multiple of a limit in `COMMIT`, no more entries are applied
+ * until the current disk write ends.
  */
 const BACKLOG_MAX = 4
-/** Entries are applied in slices of this many bytes, between which a commit can begin. */
+/** Log entries are applied in slices of this many bytes. A commit can begin between two slices. */
 const SLICE_BYTES = 32_768
 
 /**
- * The first part of the root. The second part is a snapshot of the state machine that omits the
- * data that is stored in tables.
+ * The root has two parts, and this is the first. The second part is a snapshot of the state machine
+ * without the data that is stored in tables.
  */
 interface Saved {
   readonly index: LogIndex
@@ -67,20 +73,20 @@ export interface StateContext {
 export class DiskState implements StateStorage {
   /**
    * Whether new data is being refused for lack of disk space. If so, the database is compacted even
-   * if that frees only a little space.
+   * when compaction frees only a little space.
    */
   isSpaceLow: () => boolean = () => false
   readonly #storage: Records
   readonly #context: StateContext
   #root: Root | undefined
   readonly #saved: Saved | undefined
-  /** Set while the stored generation is being opened. */
+  /** Set while `start` loads the generation that the stored root names. */
   #opening: { readonly generation: Generation; readonly saved: Saved } | undefined
   #machine!: ProgramMachine
   #outer!: Restorable
   /**
-   * The applied log index. It is `undefined` from the start of a snapshot restore until the next
-   * flush supplies the index.
+   * The index of the last applied log entry. A snapshot restore makes it `undefined`, until the
+   * runtime passes the snapshot's index to `flush`.
    */
   #index: LogIndex | undefined = 0
   #bytesSinceCommit = 0
@@ -88,13 +94,13 @@ export class DiskState implements StateStorage {
   /** The generation of the last commit, and the generations that were created since then. */
   #generations: DiskMembers[] = []
   /**
-   * What the last snapshot reads: its captures (point-in-time views of the tables), and the upload
-   * number of any backup that was being restored. They are tracked here because a snapshot that is
-   * never read cannot release them itself.
+   * The data that must be kept for the last snapshot. `captures` are point-in-time views of the
+   * tables. `pages` is the number of the backup upload whose pages the snapshot includes. This
+   * class must release that data, because a snapshot that nobody reads never runs its own cleanup.
    */
   #snapshot: { readonly captures: readonly DiskCapture[]; readonly pages: number } | undefined
   #lastPages = 0
-  /** The pages of all backup uploads with a lower number have been deleted. */
+  /** The number of the oldest backup upload whose pages may still be in the database. */
   #firstPages = 0
   #garbage = this.#garbageFrom(0)
 
@@ -118,7 +124,8 @@ export class DiskState implements StateStorage {
   /**
    * Loads the last commit, and returns the state machine for the runtime.
    *
-   * @param outer - the state machine that passes the log's entries to `machine`
+   * @param outer - the state machine that wraps `machine`. It restores backups, and passes the
+   *   other log entries to `machine`.
    */
   async start(machine: ProgramMachine, outer: Restorable): Promise<DurableStateMachine> {
     this.#machine = machine
@@ -150,7 +157,8 @@ export class DiskState implements StateStorage {
 
   /**
    * Deletes the shard's stored generations other than the one that {@link start} has loaded. Call
-   * this only after the replica has opened, which confirms that the loaded state matches its log.
+   * this only after the replica has opened, because opening confirms that the loaded state matches
+   * the replica's log.
    *
    * @param onFailure - called when the database fails, and at each later use of the database
    */
@@ -202,8 +210,8 @@ export class DiskState implements StateStorage {
   }
 
   /**
-   * Reads a snapshot into a new generation. Meanwhile the current generation keeps serving, and
-   * survives a crash.
+   * Reads a snapshot into a new generation. Meanwhile, the current generation keeps serving reads.
+   * It also stays intact, in case the process crashes.
    */
   async decode(chunks: AsyncIterable<Uint8Array>): Promise<DiskParts> {
     const parts = this.partsOf(() => {})
@@ -240,8 +248,8 @@ export class DiskState implements StateStorage {
 
   #applyRemaining(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
     for (;;) {
-      // Throw if a disk read has failed. The outer machine may have caught the error while
-      // restoring a backup, and mistaken it for damage to the backup.
+      // Throw if a disk read has failed. `#outer` may have caught the read error while restoring a
+      // backup, and mistaken it for a sign that the backup is damaged.
       this.#storage.check()
       this.#isApplying = false
       const waiting = this.#commitIfDue()
@@ -264,8 +272,9 @@ export class DiskState implements StateStorage {
   }
 
   /**
-   * Starts a commit if enough changes are buffered. If far too many are buffered, returns the write
-   * in flight, which the caller must await. This bounds the memory usage on a slow disk.
+   * Starts a commit if enough changes are buffered. If the changes reach `BACKLOG_MAX` times a
+   * limit, returns the pending disk write. The caller must await that write, so that memory usage
+   * stays bounded on a slow disk.
    */
   #commitIfDue(): Promise<void> | undefined {
     const { dirty, dirtyBytes, members } = this.#records
@@ -309,7 +318,10 @@ export class DiskState implements StateStorage {
     }
   }
 
-  /** Must not resolve before the commit is durable, because the runtime then truncates the log. */
+  /**
+   * Must not resolve before the commit is durable, because the runtime truncates the log as soon as
+   * this method resolves.
+   */
   async #flush(index: LogIndex): Promise<void> {
     // The runtime reads no snapshot during a flush, so the last snapshot can be released.
     this.#releaseSnapshot()
@@ -358,9 +370,9 @@ export class DiskState implements StateStorage {
   }
 
   /**
-   * Deletes unused generations and backup pages in the background. The commit already deletes the
-   * generations before `current`. Any generations after `current` were left by failed restores, and
-   * are deleted here.
+   * Deletes unused generations and backup pages in the background. The database's `commit` method
+   * already deletes the generations that are older than `current`. Any newer generations were left
+   * behind by failed restores, and are deleted here.
    */
   #deleteUnused(current: DiskMembers): void {
     const storage = this.#storage

@@ -1,12 +1,13 @@
-// Tracks the records on disk whose migration has failed. Each such record has a row in the index
-// table `derived`. Only their count and one example, for status reports, are kept in memory.
+// Tracks the records on disk whose migration has failed. Each failed record has a row in the
+// database table `derived`, which holds indexes. Memory holds only the number of failed records,
+// and one of them as an example for status reports.
 import type { FailedRecord, FailedRecords } from '../store/records/failed-records.ts'
 import type { StoredRecord } from '../store/records/record.ts'
 import { MARK } from './disk-members.ts'
 import type { DiskMembers } from './disk-members.ts'
 import { rawOf } from './row-keys.ts'
 
-/** The key prefix of these rows in the table `derived`. */
+/** In the table `derived`, the key prefix of the rows that mark failed records. */
 const FAILED = 'f'
 
 export class FailedOnDisk implements FailedRecords {
@@ -15,11 +16,11 @@ export class FailedOnDisk implements FailedRecords {
   readonly #members: DiskMembers
   readonly #recordOf: (key: string) => StoredRecord | undefined
   /**
-   * The key of the previous example. It is set from the removal of that example until the search
-   * for a replacement begins.
+   * The key of an example that has been removed. It is set only until `replaceExample` starts the
+   * search for a new example.
    */
   #removed: string | undefined
-  /** The number of the latest search. An earlier search stops when it sees a higher number. */
+  /** Counts the searches for an example, so that a search can stop once a newer one has begun. */
   #searches = 0
 
   constructor(members: DiskMembers, recordOf: (key: string) => StoredRecord | undefined) {
@@ -41,7 +42,7 @@ export class FailedOnDisk implements FailedRecords {
     this.#removed = key
   }
 
-  /** Initializes this object from the rows that an earlier process has written. */
+  /** Sets the number of failed records that are already on disk, and searches for an example. */
   open(size: number): Promise<void> {
     this.size = size
     return this.#search([''])
@@ -54,8 +55,9 @@ export class FailedOnDisk implements FailedRecords {
   replaceExample(): Promise<void> | undefined {
     const removed = this.#removed
     this.#removed = undefined
-    // Search from the removed key first. The background migration repairs records in key order, so
-    // a search from the first key would have to skip all the rows that it has deleted.
+    // Start at the removed key, and only then search from the beginning. The background migration
+    // repairs records in key order and deletes their rows. A search from the beginning would have
+    // to skip all those deleted rows.
     return removed === undefined ? undefined : this.#search([removed, ''])
   }
 

@@ -1,5 +1,5 @@
-// Reads a snapshot into new database tables. Unlike `decodeTree`, which builds the whole state in
-// memory, this decodes one record at a time and moves it to the tables.
+// Reads a shard's snapshot into new database tables. The whole state is never in memory at once:
+// each record is decoded and then moved to the tables.
 import { ItemReader } from '../../json/snapshot.ts'
 import { emptyLike, isContainer, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
@@ -13,15 +13,18 @@ import { isMember } from './snapshot-rows.ts'
 /** Buffered changes are written to the database once they use this much memory. */
 export const BUFFERED_BYTES_MAX = 1_048_576
 
-/** The tree and indexes of a state whose records are on disk. */
+/**
+ * The parts of a shard's state when its records are on disk: the in-memory JSON tree, the records,
+ * and the data about callers.
+ */
 export interface DiskParts extends StateParts {
   readonly records: DiskRecords
   readonly callers: DiskCallers
 }
 
 /**
- * Fills the tables from a snapshot. The last changes stay buffered, and are written by the commit
- * that makes these tables the shard's current state.
+ * Fills the tables from a snapshot. The last changes are still buffered when this function returns.
+ * They are written later, by the commit that makes these tables the shard's current state.
  */
 export async function fillTables(
   parts: DiskParts,
@@ -43,13 +46,14 @@ export async function fillTables(
 }
 
 /**
- * Rebuilds the state from a snapshot's items, each of which is a depth, a key and a value. Items go
- * into the in-memory tree. As soon as a row (a record or an entry of `CallerTables`) is complete,
- * it is moved from the tree to the tables.
+ * Rebuilds the state from a snapshot's items, each of which is a depth, a key and a value. Each
+ * item is first added to the in-memory JSON tree. A record, or an entry of `CallerTables`, may
+ * consist of several items, and becomes one database row. As soon as all its items have arrived, it
+ * is moved from the tree to the tables.
  */
 class Items {
   readonly #parts: DiskParts
-  /** The object or array that receives the next item of each depth. */
+  /** For each depth, the object or array that receives the next item of that depth. */
   readonly #parents: unknown[]
   #member = ''
   /** The key of the row that is being read. Items of depth 2 or more belong to this row. */

@@ -1,5 +1,5 @@
-// The database in which a host keeps the records of its custom stores, and the cache that their
-// shards share.
+// The database in which a host keeps the records of its custom stores. All shards in the database
+// share one memory budget for caching records.
 import type { ShardId } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import { CheckedDatabase } from '../../disk/checked-database.ts'
@@ -62,7 +62,10 @@ export class RecordDatabase {
     await storage.destroy()
   }
 
-  /** Deletes the pages that restores from backups have stored, for all shards of a store. */
+  /**
+   * Deletes the backup pages of all shards of a store. These pages are the pieces of a backup that
+   * a shard writes to the database while it is being restored.
+   */
   deletePages(prefix: string): Promise<void> {
     return deletePages({ database: this.checked, prefix: `${prefix}/` })
   }

@@ -1,5 +1,5 @@
-// Encodes the keys of database rows so that they sort correctly. A key is either a string, or a
-// time followed by a string.
+// Encodes the keys of database rows, so that the encoded keys sort in the same order as the values
+// that they encode. A key encodes either a string, or a time followed by a string.
 import { sortable } from '../../disk/key-encoding.ts'
 import type { RawKey } from '../../disk/key-range.ts'
 
@@ -7,8 +7,8 @@ const NOT_ASCII = /[\u0080-\uffff]/g
 const ENCODED_UNIT = /[\x80-\xff]{3}/g
 
 /**
- * Encodes a string as bytes that sort in the same order. Unlike UTF-8, the encoding preserves lone
- * surrogates.
+ * Encodes a string as bytes, so that encoded strings sort in the same order as the original
+ * strings. Unlike UTF-8, the encoding preserves lone surrogates.
  */
 export function rawOf(text: string): RawKey {
   return text.replace(NOT_ASCII, (unit) => {

@@ -1,9 +1,13 @@
-// Defines the format of a database row, and builds a snapshot from such rows.
+// A shard that keeps its data on disk stores it as database rows. This module defines the format of
+// a row, and builds a snapshot from the rows.
 //
-// A snapshot consists of lines, and each line is a JSON array of items `[depth,"key",value]`. The
-// lines must equal those that `encodeTree` writes for a state in memory, because replicas are
-// compared by hashing each line. A row is stored as `[size,"key",value]`, so most rows can be
-// turned into items without parsing, by replacing the size with the depth.
+// A snapshot consists of lines, and each line is a JSON array of items `[depth,"key",value]`. Each
+// item is one property of the shard's JSON tree, and `depth` is its nesting level. `encodeTree`
+// writes such lines for a state that is kept in memory. This module must produce exactly the same
+// lines, because replicas are compared by hashing each line.
+//
+// A row is stored as `[size,"key",value]`, where `size` is the approximate size of the value. Most
+// rows can therefore be turned into items without parsing, by replacing the size with the depth.
 import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CapturedTable } from '../../disk/captured-table.ts'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
@@ -24,8 +28,9 @@ const BYTE = { quote: 34, comma: 44, zero: 48, one: 49, bracket: 91, backslash: 
 const EMPTY_SIZE = 8
 
 /**
- * An encoded item, and the size that it counts toward the limit of its line. If `isRow` is set, the
- * bytes come directly from a row, and the writer must put `[1` before them.
+ * An encoded item, and the amount that it counts toward the size limit of a line. If `isRow` is
+ * set, the bytes are a row without its leading `[size`. `linesOf` completes the item by writing
+ * `[1` before them, where 1 is the item's depth.
  */
 type Piece = readonly [bytes: Uint8Array, size: number, isRow?: true]
 
@@ -48,7 +53,8 @@ export function decodeRow(row: Uint8Array): [id: string, value: unknown] {
  * point-in-time view of the rows. The capture is released when the iteration ends.
  */
 export function snapshotLines(saved: object, capture: DiskCapture): AsyncIterable<Uint8Array> {
-  // Encode the other properties immediately, because they may change before the snapshot is read.
+  // Encode the properties that are not stored as rows immediately, because they may change before
+  // the snapshot is read.
   const members = Object.entries(saved).map(([name, value]) =>
     isMember(name) ? storedPieces(capture.rows, name) : [piecesOf(name, value, 0)],
   )
@@ -89,9 +95,9 @@ async function* linesOf(
 }
 
 /**
- * Yields the items of a member from its rows. A member that fits into one line becomes a single
- * item. A larger member becomes an item with an empty object, which ends the current line, followed
- * by the items of its rows.
+ * Yields the items for the top-level property `name`, which is stored as rows. If the property fits
+ * into one line, it becomes a single item. Otherwise, the first item has an empty object as its
+ * value, and ends the current line. The items for the rows follow it.
  */
 async function* storedPieces(table: CapturedTable, name: Member): AsyncGenerator<readonly Piece[]> {
   const end = `${LETTERS[name]}~`
@@ -154,8 +160,8 @@ function itemSizeOf(row: Uint8Array): number {
 }
 
 /**
- * Returns a `Capture` that reads the current values of objects. Use it for only one operation,
- * because it caches the keys of large objects and would miss later changes.
+ * Returns a `Capture` that reads the current values of objects. Do not reuse the result: it caches
+ * the keys of large objects, and would miss later changes.
  */
 function plainView(): Capture {
   return new Capture(new KeyIndex())

@@ -1,9 +1,13 @@
+// Finds out whether a consensus group must wait for a migration or for a slow function of the
+// application.
+//
 // A claim is a replicated marker that pauses the commands of a group. `Ledger.migrator` stores the
 // claim as a string, which is one of:
 //
 // - The id of a host that is migrating the state.
 // - A JSON object with which a host of release 0.4.0 announced a slow command. Later releases do
-//   not create such claims. They wait for them, and end them if the host has failed.
+//   not create such claims, but still respect them: they wait until the claim ends, or end it
+//   themselves if its host has failed.
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { ProgramContext } from '../replica/context.ts'
@@ -27,8 +31,8 @@ export function claimOf({ ledger }: ProgramMachine): StoredClaim | undefined {
 
 /**
  * Returns the name and host of a slow function whose work would be lost if the group's state
- * changed. The function is known from a claim, or from a notice that its host has sent (see
- * `slow-functions.ts`).
+ * changed. This host learns of such a function from a claim, or from a message that the function's
+ * host sends while the function runs (see `slow-functions.ts`).
  */
 export function holderOf({
   machine,

@@ -14,8 +14,9 @@ import { FAILURES_ID, failureLogIn, newFailureLog } from '../store/timers/stored
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 
 /**
- * The maximum number of stored interruptions. Each interruption requires a host failure, so any
- * older entries belong to functions that ended long ago.
+ * The maximum number of stored interruptions. The oldest are dropped first. That is safe because
+ * each interruption requires a host failure, so a dropped interruption belongs to a function that
+ * ended long ago.
  */
 const INTERRUPTIONS_MAX = 32
 
@@ -31,8 +32,9 @@ export function interruptionChange(timers: StoredTimers, id: string): Change {
 }
 
 /**
- * Writes an interruption to the log. The entry applies only if the state has not changed in the
- * meantime, so the interruption counts once even if several hosts report it.
+ * Writes an interruption to the replicated log. The log entry applies only if the state has not
+ * changed since this host read it. The interruption is therefore counted only once, even if several
+ * hosts report it.
  */
 export async function recordInterruption(
   context: ProgramContext,
@@ -47,16 +49,21 @@ export async function recordInterruption(
 }
 
 /**
- * Returns the two functions of a background job that ends abandoned claims. A host of release 0.4.0
- * logs a claim before a slow command, which pauses the group. Such a host sends no progress
- * notices, so only a timeout can show that it has failed.
+ * Returns the two functions of a background job that ends abandoned claims. `dueInMs` says when the
+ * job must run, and `end` ends the claim by recording an interruption.
+ *
+ * A claim is a log entry that pauses the other commands of a replica group. A host of release 0.4.0
+ * logs a claim before it runs a slow command. If that host fails, its claim is abandoned. Such a
+ * host does not tell the other hosts that the command is still running, so they can detect its
+ * failure only with a timeout.
  */
 export function abandonedClaims(
   context: ProgramContext,
 ): [dueInMs: () => number, end: () => Promise<void>] {
   const { machine, host } = context
-  // The last ledger seen, and when it was first seen. Each page of effects that the claiming host
-  // logs replaces the ledger object, and so restarts the timeout.
+  // The latest value of `machine.ledger` (the state's replicated metadata), and when it first
+  // appeared. The timeout counts from that time. The claiming host may need several log entries for
+  // the command's changes. Each of these entries replaces the ledger, and so restarts the timeout.
   let seen: readonly [ledger: unknown, atMs: number] = [undefined, 0]
   const dueInMs = (): number => {
     const claim = claimOf(machine)

@@ -1,11 +1,15 @@
 // Runs the application's functions under a time limit, and tracks the slow functions of other hosts
 // (ADR 100). A watchdog thread stops a function at its limit. While a slow function blocks the main
-// thread, the watchdog also sends notices to the other hosts, which say what is running.
+// thread, the watchdog also sends notices to the other hosts. A notice is a message that says which
+// function is running.
 //
-// A blocked host loses the leadership of its groups. Without notices, each new leader would start
-// the same function for a retry or a due timer, and become blocked too. With notices, the other
-// hosts wait instead. Notices protect only availability. The revision check in `machine.ts` ensures
-// that a command takes effect once.
+// A blocked host loses the leadership of its consensus groups. Without notices, each new leader
+// would start the same function, because the client retries its call or because the timer is still
+// due. That leader would then be blocked too. With notices, the other hosts wait instead.
+//
+// Notices only keep hosts available. They are not needed to prevent a command from taking effect
+// twice, because `machine.ts` applies a command's changes only if the state still has the revision
+// that the command has read. The revision is the log index of the state's last change.
 import type { GroupId, LogIndex, NodeId, WorkNotice } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import { beginSeries, endSeries } from '../../json/built-ins.ts'
@@ -16,13 +20,16 @@ import { GRACE_MS, runWithin } from './time-limits.ts'
 /** A host that has sent no notice for this long is considered failed. */
 const SILENCE_MS = 3_000
 /**
- * A function that runs this long counts as blocking its host, which may then lose the leadership of
- * its groups.
+ * A function that runs this long counts as blocking its host. A blocked host may lose the
+ * leadership of its groups.
  */
 const BLOCKING_MS = 1_000
-/** How long a host remembers stopped functions and the notices of other hosts. */
+/**
+ * How long a host remembers the notices of other hosts, and the functions that were stopped at
+ * their time limit.
+ */
 const MEMORY_MS = 300_000
-/** The first notice of a slow function reaches the other hosts within this time of its start. */
+/** The other hosts receive the first notice within this time after a slow function starts. */
 const NOTICE_MS = 500
 /** The maximum number of slow queries whose responses are kept for retries. */
 const KEPT_MAX = 16
@@ -49,7 +56,10 @@ export interface Run {
   readonly key?: string | undefined
 }
 
-/** Tells the watchdog that a function is about to run, which starts its time limit. */
+/**
+ * Tells the watchdog that a function is about to run. The function's time limit counts from this
+ * call.
+ */
 export type Begin = (run: Run, lowerLimitMs?: number) => void
 
 interface RemoteRun extends Run, Omit<WorkNotice, 'label'> {
@@ -67,16 +77,19 @@ export function slowFunctionsOf(host: Host): SlowFunctions {
 
 export class SlowFunctions {
   /**
-   * The time at which this host last resumed after a slow function had blocked it. The host
-   * processes no messages while it is blocked, so its replicas and received notices were out of
-   * date at that time.
+   * The time at which this host last resumed after a slow function had blocked it. A blocked host
+   * processes no messages, so its replicas and its knowledge of other hosts were out of date when
+   * it resumed.
    */
   blockedAtMs: number = -Infinity
-  /** The proposal in flight, while this host is proposing the effects of a slow function. */
+  /**
+   * The pending proposal that writes the changes of a slow command to the log. It is `undefined` if
+   * this host has no such proposal.
+   */
   committing: Promise<unknown> | undefined
   /**
-   * The current program of each store, by store name. It is used to detect a hot reload of the
-   * code, after which a function that was stopped at its time limit may run again.
+   * The current code of each store, by store name. A new `queries` object shows that the code was
+   * reloaded. After a reload, a function that was stopped at its time limit may run again.
    */
   readonly programs: Map<string, { readonly queries: object }> = new Map()
   #blockedFromMs = -Infinity
@@ -97,8 +110,9 @@ export class SlowFunctions {
     this.#startedMs = host.clock.now()
     noticesOf(host.clock).onNotice = (from, notice) => this.#receive(from, notice)
     this.#recall(noticesOf(host.clock).previous)
-    // Start the watchdog here. If the first call started it, later functions would inherit the
-    // asynchronous context of that call.
+    // Start the watchdog now, with an empty job. If the application's first call started the
+    // watchdog, later functions would inherit the asynchronous context (`AsyncLocalStorage`) of
+    // that call.
     host.clock.watch?.({ limitMs: Infinity, run: ignore, end: ignore })
   }
 
@@ -110,8 +124,9 @@ export class SlowFunctions {
    * `work` may start in a later turn of the event loop. `undo` is called directly after `work` has
    * ended, before any other code runs.
    *
-   * If a function has changed one of JavaScript's built-in objects, `work` is undone and runs a
-   * second time, with a check after each function to find the offender.
+   * If a function has changed one of JavaScript's built-in objects, `undo` is called and `work`
+   * runs a second time. The second run checks the built-in objects after each function, to find the
+   * function that changes them.
    */
   run(
     limitMs: number,
@@ -128,8 +143,8 @@ export class SlowFunctions {
         if (!isRepeat) beginSeries()
         try {
           work((next, lowerMs) => {
-            // Update `last` only after `begin` has returned. Until then, the watchdog can still
-            // stop the work because of the previous function's time limit.
+            // Update `last` only after `begin` has returned. Until then, the previous function's
+            // time limit still applies, and a stop must be attributed to that function.
             begin(labelOf(next), lowerMs)
             last = next
           })
@@ -189,8 +204,9 @@ export class SlowFunctions {
   }
 
   /**
-   * Returns the known runs of an `each` query on individual records. These are the runs that were
-   * stopped, and the runs that other hosts have reported, which may have been interrupted.
+   * An `each` query runs separately on many records. Returns the runs of this query that were
+   * stopped at their time limit, and the runs that other hosts have reported. A reported run may
+   * have been interrupted by the failure of its host.
    */
   recordRunsOf({ id, store }: Run): Run[] {
     const runs = [...this.#stops.values()].map(({ run }) => run).concat([...this.#remote.values()])
@@ -210,16 +226,16 @@ export class SlowFunctions {
   }
 
   /**
-   * Returns how long this host may still be unaware of slow functions on other hosts. A host that
-   * has just started has not received their notices yet.
+   * Returns how much longer this host may be unaware of slow functions on other hosts. The result
+   * is above 0 only just after startup, when notices may not have arrived yet.
    */
   unawareForMs(): number {
     return Math.max(0, this.#startedMs + NOTICE_MS - this.#host.clock.now())
   }
 
   /**
-   * Whether a function of this name has just blocked this host. If so, a new leader may already be
-   * starting the calls that queued up here in the meantime.
+   * Whether a function of this name has just blocked this host. If so, the calls that queued up
+   * here in the meantime may have been retried on a new leader, which may already be starting them.
    */
   hasJustRun({ store, name }: Run): boolean {
     const isSame = this.#blocker?.name === name && this.#blocker.store === store
@@ -227,9 +243,12 @@ export class SlowFunctions {
   }
 
   /**
-   * Whether this host must postpone a function. That is the case if another host has recently
-   * reported the same query call. It is also the case if a function of the same name is blocking
-   * another host, because the function would probably block this host too.
+   * Whether this host must postpone a function. There are two cases:
+   *
+   * - Another host has recently reported a run for the same client call of a query.
+   * - Another host is running a function of the same name, so the function would probably block
+   *   this host too. That run counts only if it has lasted `BLOCKING_MS`, belongs to the same
+   *   group, or is a migration.
    */
   mustWait({ kind, store, group, name, call }: Run): boolean {
     const isSame = (run: RemoteRun): boolean =>
@@ -253,8 +272,8 @@ export class SlowFunctions {
   }
 
   /**
-   * Returns a run that `matches` accepts and that was interrupted: it was blocking its host, and
-   * that host has since stopped sending notices.
+   * Returns an interrupted run for which `matches` returns true. A run is interrupted if it was
+   * blocking its host, and that host has since stopped sending notices.
    */
   interrupted(matches: (run: Run) => boolean): Run | undefined {
     const isBlocking = (run: RemoteRun): boolean => run.state === 'running' && run.ms >= BLOCKING_MS
@@ -265,7 +284,8 @@ export class SlowFunctions {
     for (const [key, run] of this.#remote) {
       const nowMs = this.#host.clock.now()
       // This host receives no notices while it is blocked itself. If the other host still counted
-      // as alive when the blocking began, measure its silence from the end of the blocking.
+      // as alive when this host became blocked, measure the other host's silence from the time at
+      // which this host resumed.
       const sinceMs =
         this.#blockedFromMs - run.heardAtMs < SILENCE_MS ? this.blockedAtMs : -Infinity
       const silentMs = nowMs - Math.max(run.heardAtMs, sinceMs)
@@ -276,14 +296,16 @@ export class SlowFunctions {
   }
 
   /**
-   * Reads the last notice that this host stored before it restarted. If a command was running when
-   * the process ended, the notice is treated as if it came from a failed peer.
+   * Reads the last notice that this host wrote to disk about its own work before it restarted. If a
+   * command was running when the process ended, the notice is treated as if it came from another
+   * host that has failed.
    */
   #recall(notice: string | undefined): void {
     try {
       const { label, state } = JSON.parse(notice ?? '{}') as Partial<WorkNotice>
-      // Use only the notice of a command, which becomes obsolete once the state changes. The notice
-      // of a query or migration would count as a new interruption at every restart.
+      // Use the notice only if it describes a command. A command's notice becomes obsolete once the
+      // state's revision changes. A notice of a query or migration would never become obsolete, and
+      // would count as a new interrupted run at every restart.
       if (notice !== undefined && state === 'running' && label?.startsWith('command\0'))
         this.#receive(this.#host.id, notice, SILENCE_MS)
     } catch {
@@ -313,16 +335,17 @@ export class SlowFunctions {
 }
 
 /**
- * Returns the key of a run in `#stops`. A stopped query or migration is remembered for the whole
- * store, so that an endless function does not block a host once for every shard.
+ * Returns the key of a run in `#stops`. For a query or migration, the key names the store instead
+ * of the group. If the key named the group, an endless function would run again on every shard, and
+ * block a host each time.
  */
 function stopKeyOf({ kind, store, group, id, key }: Run): string {
   return `${kind}/${kind === 'command' ? group : store}/${id}${key === undefined ? '' : `\0${key}`}`
 }
 
 /**
- * Encodes a run as the label that its notices carry. Every call needs a label, so this avoids JSON,
- * which is several times slower.
+ * Encodes a run as the label that its notices carry. A label is built for every call, so speed
+ * matters, and JSON would be several times slower.
  */
 function labelOf({ kind, revision, group, store, id, call, name, key }: Run): string {
   const label = `${kind}\0${revision}\0${group}\0${store}\0${id}\0${call}\0${name}`

@@ -7,8 +7,8 @@ import { bytesOf } from '../calls/messages.ts'
 
 const LIMIT_MS_MIN = 250
 /**
- * How long the other hosts wait for a host to reconnect and log its result after a slow function
- * has ended.
+ * After a slow function has ended, its host needs time to reconnect and to write the result to the
+ * log. The other hosts wait this long for that result.
  */
 export const GRACE_MS = 15_000
 const DEFAULTS = { functionTimeoutMs: 90_000, migrationTimeoutMs: 3_600_000 }
@@ -31,9 +31,9 @@ export function timeLimitsOf(options: TimeLimitOptions): TimeLimits {
 }
 
 /**
- * Returns the name of the option that limits the migration of one record, which is the option with
- * the lower value. `migrationTimeoutMs` defaults to an hour for migrating a whole state, and a
- * single record must not block its shard for that long.
+ * Returns the name of the option that limits the time for migrating one record. Of the two options,
+ * the one with the lower value applies. The default of `migrationTimeoutMs` is an hour, which is
+ * meant for migrating a whole state. A single record must not block its shard for that long.
  */
 export function recordLimitOf({
   functionTimeoutMs,

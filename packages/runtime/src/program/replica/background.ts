@@ -4,8 +4,8 @@ import type { Clock, Timer } from '@quorate/core'
 import { setSharedTimer } from '../../time/turns.ts'
 
 /**
- * The longest wait before a job's due time is checked again. The due time can change without a call
- * of `update`, for example when a clock is corrected.
+ * The longest wait before a job's due time is checked again. The check is needed because the due
+ * time can change without a call to `update`, for example when a clock is corrected.
  */
 const WAIT_MS_MAX = 5_000
 

@@ -1,5 +1,6 @@
 // The context that all components of a program's replica share. A program is the application's
-// commands, queries and initial state.
+// commands, queries and initial state. The replicas of a program form a consensus group, such as
+// one shard of a store.
 import type { CallOptions, LogFields, NodeId, Random, Replica } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import type { ProgramMachine } from '../state/machine.ts'
@@ -10,18 +11,20 @@ export interface ProgramEnvironment {
   readonly host: Host
   /** Names the group in errors, such as `shard 3 of store "seats"`. */
   readonly name: string
-  /** The store that the group is a shard of. */
+  /** The name of the store, if the group is a shard of a store. */
   readonly store?: string
   /** The fields that identify the group in log messages. */
   readonly logFields: LogFields
   /**
-   * Disables the background upgrade of a group that replays commands as release 0.2.0 did. The
-   * group then switches to replicating effects only when `replicate` sends it a request.
+   * In release 0.2.0, every replica runs each command. A group that still works this way is
+   * normally upgraded in the background, so that one host runs each command and only the effects
+   * are replicated. This flag disables the background upgrade. The group then switches only when it
+   * gets a request through the `replicate` API.
    */
   readonly keepsReplaying?: boolean
   /** The names of the tasks that this host implements. */
   readonly tasks?: readonly string[] | undefined
-  /** Sends a request once to `ProgramReplica.answer` on another host. */
+  /** Sends a request to the host `to`, where `ProgramReplica.answer` handles it. */
   ask(to: NodeId, request: Uint8Array, options: CallOptions): Promise<Uint8Array>
   /**
    * An ASCII prefix for each proposed log entry. It is needed if the program's state machine is
@@ -33,21 +36,23 @@ export interface ProgramEnvironment {
   /** The time for timers, in milliseconds since 1970; `undefined` while it is unknown. */
   timeMs?(): number | undefined
   /**
-   * Throws if the quota has no space for `bytes` more. `bytes` is the data that the current batch
-   * adds, or the size of the copy that a migration needs.
+   * Throws if the quota has no space for `bytes` more. `bytes` is the size of the data that the
+   * current batch of commands adds, or the size of the copy of the state that a migration needs.
    *
-   * A time limit can stop this function at any point. If it needs to send a request to another
-   * host, it must therefore do so in a microtask.
+   * This callback may run under the time limit of the application's functions. When that limit
+   * expires, a watchdog thread stops the running code at any point, even if it is synchronous. If
+   * the callback needs to send a request to another host, it must therefore do so in a microtask.
    */
   checkGrowth?(bytes: number, isLimitedUser?: boolean): void
   /**
-   * Like `checkGrowth`, for the command of a timer or the command that receives a task's outcome.
-   * These commands may exceed the quota slightly, so that waiting work can finish on a full host.
+   * Like `checkGrowth`, but for a command that a timer runs, or that receives a task's outcome.
+   * These commands may exceed the quota slightly, so that pending timers and tasks can finish when
+   * the host's quota is full.
    */
   checkOutcomeGrowth?(bytes: number): void
   /**
-   * Whether all hosts can keep a failed timer or task for a retry (`KeptWork`), and can store a
-   * task's result beyond the quota (`Overdraft`).
+   * Whether all hosts support two features: keeping a failed timer or task so that it can be
+   * retried (`KeptWork`), and storing a task's result although the quota is full (`Overdraft`).
    */
   keepsWork?(): boolean
   /** The maximum number of bytes that this shard may use to keep failed timers and tasks. */
@@ -56,7 +61,9 @@ export interface ProgramEnvironment {
   failuresMax?(): number
   /** The number of the store's shards in which this host is a voter. */
   localShards?(): number
-  /** Called when a function has run on this host and its result is final. */
+  /**
+   * Called when one of the application's functions has run on this host and its result is final.
+   */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
 }
 
@@ -67,6 +74,9 @@ export interface ProgramContext extends ProgramEnvironment {
   readonly slow: SlowFunctions
   readonly random: Random
   isLeader(): boolean
-  /** Describes a function that is about to run on the current state, for `SlowFunctions`. */
+  /**
+   * Describes an application function that is about to run on the current state. `SlowFunctions`
+   * uses the description when it runs the function under a time limit.
+   */
   runOf(kind: Run['kind'], name: string, id: string, call?: string): Run
 }

@@ -1,5 +1,6 @@
-// Requests between the replicas of a program. This includes the survey, which asks all members of
-// the group which version of the program they run.
+// Requests between the replicas of a program (the application's commands, queries and initial
+// state). These requests include the "survey", in which one replica asks all members of its group
+// which version of the program they run.
 import { ByteWriter, QuorateError, abortError, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
@@ -12,8 +13,8 @@ import { parse } from '../calls/messages.ts'
 
 const SURVEY: CallOptions = { timeoutMs: 1_000 }
 /**
- * The error codes which mean that the contacted replica has not run the request, and that another
- * replica may be able to serve it.
+ * Each of these error codes means that the contacted replica has not run the request. Another
+ * replica may be able to serve the request.
  */
 const REPLICA_FAILURES: ReadonlySet<string> = new Set([
   'CLOSED',
@@ -24,8 +25,8 @@ const REPLICA_FAILURES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * The request types, which are sent as the first byte. Commands go to the leader as `submit`. If
- * the leader cannot run them itself, it forwards them to another host as `execute`.
+ * The request types. The first byte of a request is its type. Commands go to the leader as
+ * `submit`. If the leader cannot run them itself, it forwards them to another host as `execute`.
  */
 export const PEER_REQUESTS = {
   report: 0,
@@ -44,8 +45,9 @@ export interface Report {
   /** Whether the member's host is still catching up with its logs, as after a restart. */
   readonly isBehind?: boolean | undefined
   /**
-   * Set while the member's trial, a test of the migration on copies of its records, has not passed.
-   * When the group decides whether to migrate, the member counts as running this version.
+   * The older version that the member counts as running when the group decides whether to migrate.
+   * It is set until the member has passed its trial, a dry run of the migration on copies of its
+   * records.
    */
   readonly heldAt?: number | undefined
   /** The error of the member's migration, if the migration has failed. */
@@ -55,7 +57,7 @@ export interface Report {
 /** The reports of the members that have responded. */
 export type Survey = ReadonlyMap<NodeId, Report>
 
-/** Sends a request once to another replica. */
+/** Sends a request to another replica, without retries. */
 export async function askPeer(
   { host, ask, replica }: ProgramContext,
   to: NodeId,
@@ -78,8 +80,9 @@ export async function askPeer(
 }
 
 /**
- * Runs `work` on this host, with the timeout and error behavior of {@link askPeer}. `work` gets no
- * abort signal and may overrun its timeout, so a timeout or abort rejects with `OUTCOME_UNKNOWN`.
+ * Runs `work` on this host, with the timeout and error behavior of {@link askPeer}. After a timeout
+ * or abort, `work` may still be running, because nothing stops it. The returned promise then
+ * rejects with `OUTCOME_UNKNOWN`.
  */
 export function askHere<T>(
   { id, clock }: Pick<Host, 'id' | 'clock'>,
@@ -111,8 +114,8 @@ function failureOn(host: NodeId, error: unknown): QuorateError {
 /**
  * Asks all members of the group, including this host, for their reports.
  *
- * @param isEnough - if this returns true for a report, the survey ends at once with only that
- * report, so that a slow member does not delay it
+ * @param isEnough - if this function returns true for a report, the survey ends at once with only
+ *   that report, and does not wait for slower members
  */
 export async function surveyMembers(
   context: ProgramContext,
@@ -151,7 +154,8 @@ export function majorityVersion(
 
 /**
  * Returns the highest version that the state may be migrated to. A majority of the voters must run
- * that version or a later version, and must have passed their trial migrations.
+ * that version or a later version, and each voter in that majority must have passed its trial (see
+ * `Report.heldAt`).
  */
 export function approvedVersion(context: ProgramContext, survey: Survey): number {
   const approved = [...survey].map(
@@ -172,8 +176,8 @@ export function noHostError(
 ): QuorateError {
   const reports = [...survey.values()]
   const [failed] = [...survey].find(([, report]) => report.failure !== undefined) ?? []
-  // Leave out the migration's own error message. It may quote the state, which the caller may not
-  // be allowed to read.
+  // Leave out the migration's own error message. That message can quote the state, and the caller
+  // might have no permission to read the state.
   const failure =
     failed &&
     `records can be corrected only once you roll a host back: its migration has failed, and the log of host ${failed} has the cause`

@@ -1,12 +1,16 @@
-// One replica of a program (the application's commands, queries and initial state). It routes
-// commands and queries to a host whose program has the same version as the state. It also runs the
-// background work: timers, migrations and the upgrade from release 0.2.0.
+// One replica of a program (the application's commands, queries and initial state). The replica
+// routes commands and queries to a host whose program has the same version as the state. It also
+// runs the background work: timers, migrations and the upgrade from release 0.2.0.
+//
+// A group of replicas replicates commands in one of two ways. Normally, one host runs a command and
+// logs its "effects" (its changes and its response), and all replicas apply them. With "replay",
+// the scheme of release 0.2.0, the command itself is logged and every replica runs it.
 //
 // Commands go through the leader, so that normally only one host of a group runs them. During a
 // deployment, the leader's program can have another version than the state. The leader then
-// forwards commands to a member that has the right version, called the delegate. Sending a command
-// to the wrong host cannot apply it twice, because replicas ignore effects that were computed from
-// an outdated state; see `machine.ts`.
+// forwards commands to a member that has the right version, called the "delegate". Sending a
+// command to the wrong host cannot apply it twice, because replicas ignore effects that were
+// computed from an outdated state; see `machine.ts`.
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, isMember } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../../compat/releases.ts'
@@ -42,7 +46,7 @@ import { logFailure } from '../calls/stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
 import { includingProvisional } from '../../replica/leadership-listener.ts'
 
-/** The pause before a background job is tried again, if it has failed or changed nothing. */
+/** The pause before a background job is tried again, if the job has failed or changed nothing. */
 const POLL_MS = 500
 /** A follower suspects that its leader has failed once a timer is overdue by this long. */
 const OVERDUE_MS = 1_000
@@ -113,8 +117,9 @@ export class ProgramReplica {
       ),
     ]
     machine.timeMs = () => environment.timeMs?.() ?? host.clock.wallNow()
-    // Log from a microtask. This callback can run under a query's time limit, which must not stop
-    // the logger in the middle of a write.
+    // Log from a microtask. This callback can run inside a query, and a query that exceeds its time
+    // limit is stopped at an arbitrary point. The logger must not be stopped in the middle of a
+    // write.
     machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
     machine.random = random.fork('tasks')
     machine.onChange = () => {
@@ -131,7 +136,8 @@ export class ProgramReplica {
   }
 
   /**
-   * This host's response to a survey: its program's version, its tasks and its migration status.
+   * What this host reports to other members on request: its program's version, the names of its
+   * tasks and its migration status.
    */
   get report(): Report {
     const { failure, heldAt } = this.#migrator
@@ -142,7 +148,7 @@ export class ProgramReplica {
 
   /**
    * Whether this host is still waiting for the state to be migrated to its program's version. A
-   * rolling restart must not continue with the next host until this is false.
+   * rolling restart must not continue with the next host until this value is false.
    */
   get awaitsMigration(): boolean {
     return this.#migrator.isAwaited
@@ -167,7 +173,7 @@ export class ProgramReplica {
 
   /**
    * Resolves with a host that may still run release 0.2.0, if there is any. That release cannot
-   * apply the effects of commands, so the group must keep logging the commands themselves.
+   * apply effects, so such a host forces the group to use replay.
    */
   blockingHost(): Promise<NodeId | undefined> {
     return blockingHost(this.#context)
@@ -175,9 +181,10 @@ export class ProgramReplica {
 
   /**
    * Runs the requests of one client message, and resolves with a response line for each. This host
-   * must be the leader. The call may take longer than `timeoutMs`.
+   * must be the leader. This method may take longer than `timeoutMs`.
    *
-   * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run; any other code if none has
+   * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run. Any other code means that no
+   *   request has run.
    */
   async submit(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
     this.#checkSize(requests)
@@ -186,7 +193,7 @@ export class ProgramReplica {
 
   /**
    * Like {@link ProgramReplica.submit}, for an operator's request to write whole records. It skips
-   * the size check, because a record can be larger than any command.
+   * the check of the command size limit, because a record can be larger than any command.
    */
   async writeRecords(request: WriteRequest, options: CallOptions): Promise<Uint8Array> {
     try {
@@ -205,8 +212,8 @@ export class ProgramReplica {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
     if (machine.handover !== undefined) return this.#execute(requests, options)
-    // If the requests may not go straight to the local executor, drop their parsed form. Only the
-    // executor's queue limits the memory that parsed requests use.
+    // Parsed requests take much memory, and only the queue of this host's executor limits that
+    // memory. If the requests might wait elsewhere or go to another host, drop their parsed form.
     if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
@@ -229,8 +236,8 @@ export class ProgramReplica {
     const leader = this.#leader
     if (leader === undefined) throw this.#notLeader()
     if (leader === host.id) return askHere(host, options, (within) => this.submit(requests, within))
-    // A leader of release 0.2.0 cannot handle `submit`, but accepts forwarded proposals. Propose
-    // the requests themselves, so that every replica runs them.
+    // A leader of release 0.2.0 cannot handle `submit`, but accepts forwarded proposals. Use replay
+    // by proposing the requests themselves.
     if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
       return this.#replay(requests, options)
     try {
@@ -240,8 +247,8 @@ export class ProgramReplica {
       if (!lacksService(error)) throw error
     }
     // The leader does not handle `submit`, so run the requests from this host. This happens if the
-    // leader is a `commandMachine` of release 0.3.0, or a `commandMachine` that is wrapped in
-    // another state machine.
+    // leader's state machine is a `commandMachine` of release 0.3.0, or a `commandMachine` that is
+    // wrapped in another state machine.
     this.#checkSize(requests)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
@@ -250,7 +257,8 @@ export class ProgramReplica {
 
   /**
    * Runs requests on this host even if it is not the leader, and settles within `timeoutMs`. The
-   * caller must ensure that no member runs release 0.2.0, which cannot apply effects.
+   * caller must ensure that no member runs release 0.2.0, because that release cannot apply
+   * effects.
    */
   executeHere(requests: readonly string[], options: CallOptions): Promise<readonly string[]> {
     return askHere(this.#context.host, options, (within) => this.#execute(requests, within))
@@ -264,7 +272,8 @@ export class ProgramReplica {
 
   /**
    * Runs the queries in `message`, one per line, and responds with a line for each query that has
-   * run. It stops early at a time or size limit, so there may be fewer responses than queries.
+   * run. This method stops early if it reaches a time limit or if the responses get too large, so
+   * there may be fewer responses than queries.
    */
   async queryMany(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const queries = linesOf(message)
@@ -281,8 +290,9 @@ export class ProgramReplica {
   }
 
   /**
-   * Runs one query on many records, up to a time or size limit, and responds with a line for each
-   * record; see {@link Queries.runEach}.
+   * Runs one query on many records, and responds with a line for each record that it has queried.
+   * This method stops early if it reaches a time limit or if the responses get too large; see
+   * {@link Queries.runEach}.
    */
   async queryEach(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     return (await this.#eachHere(message, options)) ?? this.#askDelegate('each', message, options)
@@ -301,12 +311,15 @@ export class ProgramReplica {
     return this.#queries.whenReadable(options, read)
   }
 
-  /** Proposes an entry of a reshard once, and resolves with whether it has taken effect. */
+  /**
+   * Proposes one of the log entries with which a reshard moves records between shards. Does not
+   * retry, and resolves with whether the entry has taken effect.
+   */
   handOver(entry: HandoverEntry, text: string | undefined, options: CallOptions): Promise<boolean> {
     return propose(this.#context, entry, text, options)
   }
 
-  /** Handles a request of another replica. */
+  /** Handles a request from another replica. */
   async answer(request: Uint8Array): Promise<Uint8Array> {
     const reader = new ByteReader(request)
     const [type, options] = [reader.uint8(), { timeoutMs: reader.varint() }]
@@ -373,15 +386,15 @@ export class ProgramReplica {
   }
 
   /**
-   * Whether the requests themselves must be logged for every replica to run (replay), because a
-   * host may still run release 0.2.0. If there is no such host and the group has used replay so
-   * far, this switches the group to replicating effects before it returns.
+   * Resolves with whether the group must use replay, because a host may still run release 0.2.0. If
+   * there is no such host and the group has used replay so far, this method first switches the
+   * group to logging effects.
    */
   async #mustReplay(options: CallOptions): Promise<boolean> {
     const { machine } = this
     if (machine.version === 0) await catchUp(this.#context, options)
     const isBlocked = (await this.blockingHost()) !== undefined
-    // Another replica may have switched the group during these waits.
+    // Another replica may have switched the group to logging effects during the `await`s above.
     if (machine.ledger !== undefined) return false
     if (!isBlocked && machine.version > 0)
       await declare(this.#context, options).catch((error: Error) => Promise.reject(notRun(error)))
@@ -408,12 +421,14 @@ export class ProgramReplica {
   /**
    * Finds a member that runs the version of the state.
    *
-   * The search prefers a member that has caught up with its logs, and ends at the first such
-   * report. The state's version rises just after a host has restarted with the new code. That host
-   * is usually still catching up, and commands should not wait for it.
+   * The search ends as soon as such a member reports that it has caught up with its logs. A member
+   * that is still catching up is chosen only as a last resort, because commands would have to wait
+   * for it. It is common for a member to be catching up, because the state is migrated just after a
+   * host has restarted with the new code.
    *
-   * A group that has never been used has no version yet. It takes the version that a majority of
-   * its voters runs, so that a deployment to a minority of the hosts can still be rolled back.
+   * A group that has never been used has no version yet. The group takes the version that a
+   * majority of its voters runs, so that a deployment to a minority of the hosts can still be
+   * rolled back.
    */
   async #findDelegate(): Promise<NodeId> {
     const sought = this.machine.version
@@ -422,8 +437,9 @@ export class ProgramReplica {
       ({ version, isBehind }) => version === sought && isBehind !== true,
     )
     await catchUp(this.#context, BACKGROUND)
-    // If the state's version has changed during the catch-up, search again. The survey may hold
-    // only one report, from a member that runs the previous version.
+    // If the state's version has changed during the catch-up, search again. `survey` may have ended
+    // at the first suitable report, and that report came from a member that runs the previous
+    // version.
     if (sought > 0 && this.machine.version !== sought) return this.#findDelegate()
     const version = this.machine.version || approvedVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]
@@ -443,17 +459,20 @@ export class ProgramReplica {
   }
 
   /**
-   * Starts a read barrier to wake the group. An idle group hibernates without heartbeats, and
-   * notices the loss of its leader only when it gets a request.
+   * Starts a read barrier to wake the group. An idle group hibernates, which means that it sends no
+   * heartbeats. It therefore notices the loss of its leader only when it gets a request.
    */
   #wakeGroup(): void {
     this.#context.replica.readBarrier('quorum', BACKGROUND).catch(ignore)
   }
 
   /**
-   * Returns the time until this host should start a batch for due timers or expired idempotency
-   * keys. Only the leader fires timers, but a follower also tries once a timer is overdue. The
-   * follower's `submit` fails, but wakes a hibernating group, which can then replace a dead leader.
+   * Returns the time until this host should start a batch of commands to fire due timers or delete
+   * expired idempotency keys.
+   *
+   * Only the leader fires timers, but a follower also tries when a timer is overdue. The follower's
+   * `submit` call fails, but wakes the group if it is hibernating. The group can then replace a
+   * dead leader.
    */
   #timerDueInMs(): number {
     const nextAt = Math.min(this.machine.timers.wakeAt, this.machine.callers.nextExpiry)
@@ -461,22 +480,23 @@ export class ProgramReplica {
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
     // Followers also load due timers from disk. Without the load, a follower would not notice that
-    // the leader has already fired them, and would consider them overdue. The error can be ignored,
-    // because a failed load stops the replica.
+    // the leader has already fired them, and would consider them overdue. An error from `loadDue`
+    // can be ignored here, because a failed load stops the replica.
     if (nextAt <= nowMs) this.machine.loadDue(nowMs).catch(ignore)
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }
 
   /**
-   * Fires the due timers. Submitting an empty list of requests is enough, because every batch runs
-   * the timers that are due. A timer needs no session to deduplicate it: the same batch deletes the
-   * timer and holds the effects of its command, so those effects are applied once.
+   * Fires the due timers. Submitting an empty list of requests is enough, because every batch of
+   * commands also runs the timers that are due. Unlike a client's command, a timer needs no session
+   * to detect duplicates. One batch both deletes the timer and holds the effects of its command, so
+   * those effects cannot be applied twice.
    */
   async #fireTimers(): Promise<void> {
     const { ledger } = this.machine
     await this.submit([], BACKGROUND)
-    // If nothing has changed, the delegate may have been restarted with another version. Look for a
-    // delegate again next time.
+    // If the state has not changed, the delegate may have been restarted with another version. Look
+    // for a delegate again next time.
     if (ledger === this.machine.ledger) this.#delegate = undefined
   }
 
@@ -489,8 +509,8 @@ export class ProgramReplica {
   }
 
   /**
-   * Creates a background job. If a step has changed the state, the next step may run at once.
-   * Otherwise the job pauses for `POLL_MS`.
+   * Creates a background job. If a call of `step` has changed the state, the next call may follow
+   * at once. Otherwise the job pauses for `POLL_MS`.
    */
   #job(dueInMs: () => number, step: () => Promise<void>): BackgroundJob {
     const { host, replica, logFields, machine } = this.#context

@@ -1,6 +1,11 @@
-// Runs queries on the local state, under the time limit of the program's functions. Queries run in
-// pages. A page is a series of queries that run synchronously, until they reach a limit on their
-// total time or on the size of their responses.
+// Runs queries on the local state of a replica. If a query exceeds the time limit of the
+// application's functions, a watchdog thread stops the query.
+//
+// Queries run in pages. A page is a series of queries that run synchronously, one after another.
+// The page ends when it has taken too long or its responses have grown too large.
+//
+// An `each` query runs on many records. The requesting host picks a sorted list of keys, and sends
+// each shard the keys that the shard holds.
 import { QuorateError, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { isContainer } from '../../json/values.ts'
@@ -24,15 +29,15 @@ import { askPeer } from './peers.ts'
 const PAGE_QUERIES_MAX = 512
 const PAGE_MS_MAX = 10
 /**
- * The time limit for one page of an `each` query, which runs on many records. The limit is low
- * because a command takes several event loop turns, and a page can delay each of those turns. A
- * lower value would need more requests.
+ * A page of an `each` query ends after this time. The value is low because a command takes several
+ * event loop turns, and a page can delay each of those turns. An even lower value would split the
+ * query into more requests.
  */
 const EACH_MS_MAX = 2
 /**
- * If a query takes this long, its response is sent to the other members. The value must be less
- * than the time after which the watchdog thread reports a slow function to them, because they then
- * wait for the response (see `slow-functions.ts`).
+ * If a query takes at least this long, its response is sent to the hosts of the other replicas. The
+ * watchdog reports a slow query to those hosts, and they then wait for its response (see
+ * `slow-functions.ts`). This value must therefore be less than the delay of the watchdog's report.
  */
 const SHARED_FROM_MS = 150
 /** A query's text serves as its id up to this length. A longer text is replaced by a checksum. */
@@ -43,8 +48,8 @@ const REFUSAL = 'equal calls fail for five minutes, even if the state changes'
 interface EachQuery extends Invocation {
   readonly lengthMax: number
   /**
-   * The first key that the caller has requested in this page, across all shards. Hosts of release
-   * 0.7.0 omit this field.
+   * The first key in the requesting host's list. The key may belong to another shard. Hosts of
+   * release 0.7.0 omit this field.
    */
   readonly first?: string
 }
@@ -57,8 +62,9 @@ interface Waiting {
 }
 
 /**
- * Runs queries after the caller has passed a read barrier. Each method resolves with `undefined` if
- * the state has another version than the program.
+ * Runs queries. The caller must first wait for a read barrier, which ensures that the local state
+ * is up to date. Each method resolves with `undefined` if the version of the state differs from the
+ * version of this host's program (the application's code).
  */
 export class Queries {
   readonly #context: ProgramContext
@@ -92,8 +98,8 @@ export class Queries {
   }
 
   /**
-   * Runs one page from the start of `queries`, and resolves with the responses. There may be fewer
-   * responses than queries, but at least one query runs unless `queries` is empty.
+   * Runs as many of the first `queries` as fit in one page, and resolves with their responses. At
+   * least one query runs unless `queries` is empty.
    */
   async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
     return this.#page(queries.length, options, (responses, begin) =>
@@ -102,9 +108,9 @@ export class Queries {
   }
 
   /**
-   * Runs a query on the records of `keys`, which is a JSON array, and resolves with their responses
-   * in order. It responds for at least one key. It stops after an error, after `EACH_MS_MAX`, or
-   * once the responses exceed the query's `lengthMax` characters.
+   * Runs a query on the records of `keys`, which is a JSON array, and resolves with the responses
+   * in order. There is a response for at least the first key. The remaining keys are skipped after
+   * an error, after `EACH_MS_MAX`, or once the responses exceed the query's `lengthMax` characters.
    */
   async runEach(query: string, keys: string, options: CallOptions): Promise<string[] | undefined> {
     const { host, replica, slow } = this.#context
@@ -114,8 +120,9 @@ export class Queries {
     const request = query + keys
     const page = await this.#page(1, options, (responses, begin) => {
       const run = this.#runOf(invocation, JSON.stringify([name, args, user, each]))
-      // Check whether the query as a whole was stopped, in addition to the later check of each
-      // record. A host of release 0.7.0 reports a stopped query without the record's key.
+      // `#answerEach` checks each record for an earlier stop by the watchdog. Check the query as a
+      // whole too, because a host of release 0.7.0 reports a stopped query without the record's
+      // key.
       const refusal = this.#refusalOf(run)
       if (refusal !== undefined) throw refusal
       const joined =
@@ -158,12 +165,14 @@ export class Queries {
   /**
    * Returns a function that gives the error response for a key on which the query must not run.
    *
-   * A key is refused if the query was stopped or interrupted on its record. The later keys of the
-   * caller's page are refused too, in every shard. Otherwise a query that never ends on many
-   * records would block a host once for each shard.
+   * A key is refused if, on that key's record, the watchdog stopped the query or a host failed
+   * while running the query. The later keys in the requesting host's list are refused too, in every
+   * shard. Otherwise a query that loops forever on many records would block a host once for each
+   * shard.
    *
-   * The application never sees the errors of those later keys. The caller ends its page before the
-   * first key that has an error, and reports the error only if that key is `first`.
+   * The application never sees the errors of those later keys. The requesting host returns only the
+   * results before the earliest key that has an error. It reports the error only if that key is
+   * `first`.
    */
   #refusalsOfEach(run: Run, first: string | undefined): (key: string) => string | undefined {
     const refused = this.#context.slow.recordRunsOf(run).flatMap((record) => {
@@ -181,8 +190,8 @@ export class Queries {
   ): Promise<string[] | undefined> {
     const { machine, slow } = this.#context
     const responses: string[] = []
-    // If the time limit stops the page's first query, there are no responses and the loop repeats.
-    // The query is then known as stopped, and fails without running.
+    // If the watchdog stops the page's first query, there are no responses and the loop repeats.
+    // The stop has been recorded by then, so the query fails without running again.
     do {
       if (!this.#isReadable && !(await this.whenReadable(options, () => true))) return undefined
       await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
@@ -280,9 +289,10 @@ export class Queries {
   }
 
   /**
-   * Runs a query by calling `answer`, unless the query must wait because of a slow function.
+   * Runs a query by calling `answer`. Returns `POSTPONED` instead if the query is known to be slow
+   * and must wait; see `slow-functions.ts`.
    *
-   * @param request - the key under which the response is kept for retries if the query is slow
+   * @param request - the key under which a slow query's response is kept for retries
    */
   #invoke(run: Run, request: string, begin: Begin, answer: () => string): string {
     const { host, replica, slow } = this.#context
@@ -297,9 +307,9 @@ export class Queries {
   }
 
   /**
-   * Keeps the response of a slow query and sends it to all other members, because the client's
-   * retry can reach any of them. Only a retry of the same call gets this response. The state was
-   * read during that call, so the query stays linearizable.
+   * Keeps the response of a slow query, and sends it to the hosts of all other replicas, because
+   * the client's retry can reach any of them. Only a retry of the same call gets this response. The
+   * query read the state after that call had begun, so the result is still linearizable.
    */
   #share(lines: readonly string[]): void {
     const { host, slow } = this.#context
@@ -308,8 +318,8 @@ export class Queries {
       void retry(host.clock, 'sharing a response', {}, (left) =>
         askPeer(this.#context, peer, 'keep', encodeUtf8(lines.join('\n')), left),
       ).catch(ignore)
-    // Send from a microtask. This code runs under the query's time limit, which must not stop the
-    // transport in the middle of a send.
+    // Send from a microtask. This method runs under the query's time limit, so the watchdog could
+    // otherwise stop the transport in the middle of a send.
     queueMicrotask(() => this.#peers().forEach(send))
   }
 

@@ -1,6 +1,6 @@
 // Upgrades a group from the replication scheme of release 0.2.0. That release logs the commands
-// themselves, and every replica runs them (replay). After the switch, one host runs each command
-// and logs only its effects.
+// themselves, and every replica runs them. This is called replay. The upgrade switches the group to
+// effects: one host runs each command, and logs only the resulting changes and response.
 import { QuorateError, decodeUtf8, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { SnapshotPolicy } from '../../api/host.ts'
@@ -13,9 +13,10 @@ import type { ProgramMachine } from '../state/machine.ts'
 import { catchUp, declare } from '../batches/proposer.ts'
 
 /**
- * Resolves with a host that prevents the switch to effects, if there is any. A host of release
- * 0.2.0 always prevents it. A host that does not respond prevents it only if the group has already
- * replayed commands, so that one stopped host does not force a new cluster to use replay.
+ * Resolves with a host that prevents the switch to effects, or with `undefined` if there is none. A
+ * host of release 0.2.0 always prevents the switch. A host that does not respond might run that
+ * release, but it prevents the switch only if the group has already replayed commands. Otherwise,
+ * one stopped host would force a new cluster to use replay.
  */
 export async function blockingHost(context: ProgramContext): Promise<NodeId | undefined> {
   const { host, replica, machine, candidates } = context
@@ -27,15 +28,18 @@ export async function blockingHost(context: ProgramContext): Promise<NodeId | un
   )
 }
 
-/** Whether {@link upgradeStep} has work, now or once other hosts are upgraded. */
+/**
+ * Whether {@link upgradeStep} has work left, even if that work must wait until other hosts are
+ * upgraded.
+ */
 export function needsUpgrade({ ledger, version, replayedUntil }: ProgramMachine): boolean {
   return ledger === undefined ? version > 0 : replayedUntil !== undefined
 }
 
 /**
  * Performs the next step of the upgrade. The first step switches the group to effects, once all
- * hosts support that. In the second step, each replica takes a snapshot, which removes the replayed
- * commands from its log.
+ * hosts support effects. In the second step, each replica takes a snapshot in order to remove the
+ * replayed commands from its log.
  */
 export async function upgradeStep(context: ProgramContext): Promise<void> {
   const { machine, replica } = context
@@ -43,8 +47,9 @@ export async function upgradeStep(context: ProgramContext): Promise<void> {
   if (machine.ledger !== undefined) {
     if (replayedUntil === undefined || (await replica.takeSnapshot()) < replayedUntil) return
     machine.replayedUntil = undefined
-    // Release 0.2.0 did not record `initial`, so it is unknown whether a missing field is new or
-    // was deleted by a command. Report such fields instead of adding them.
+    // The state may lack fields that the application's initial state (`initial`) has. Release 0.2.0
+    // did not record `initial`, so it is unknown whether such a field is new or was deleted by a
+    // command. Report the missing fields instead of adding them.
     const fields = newFields(machine.state, machine.ledger?.initial).map(([path, key]) =>
       [...path, key].join('.'),
     )
@@ -60,8 +65,9 @@ export async function upgradeStep(context: ProgramContext): Promise<void> {
 }
 
 /**
- * Returns a snapshot policy that keeps no log entries from before the switch to effects. A new
- * replica would replay such entries, possibly with different code and different results.
+ * Returns a snapshot policy that keeps no log entries from before the switch to effects. If such
+ * entries were kept, a new replica would replay them, possibly with different code and different
+ * results.
  */
 export function snapshotPolicyOf(
   machine: ProgramMachine,

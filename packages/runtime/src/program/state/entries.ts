@@ -1,9 +1,10 @@
-// The format of a program's log entries. One host runs a batch of commands and writes their effects
-// to the log, and all replicas apply those effects (ADR 76).
+// The format of the log entries of a program (the application's commands, queries and initial
+// state). One host runs a batch of commands and writes their effects, such as state changes and
+// responses, to the log. All replicas then apply those effects (ADR 76).
 //
 // The effects are encoded as lines of text. Each line is a JSON array of steps, and each step is
-// one effect. The text is split into pages that each fit into one log entry. An entry consists of a
-// JSON header, optionally followed by a newline and a page.
+// one effect. The text is split into pages, and each page fits into one log entry. An entry
+// consists of a JSON header, optionally followed by a newline and a page.
 import { decodeUtf8 } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
@@ -23,13 +24,15 @@ export type Step =
   | readonly [type: 'version', version: number, initial: object]
 
 /**
- * Declares a program's version and initial state. The first declaration starts the replication of
- * effects. A later declaration adds the fields that are new in `initial` to the state.
+ * Declares a program's version and initial state. After a shard's first declaration, its log holds
+ * the effects of commands instead of the commands themselves. A later declaration extends the state
+ * with the fields that are new in `initial`.
  */
 export interface Declaration {
   /**
-   * A store with `perKey` uses the type `declareRecords`. A replica of release 0.3.0 stops at that
-   * unknown type, instead of misreading the records as one shared state.
+   * A store with `perKey` uses the type `declareRecords`. Release 0.3.0 does not know that type, so
+   * its replicas stop at this entry. They would otherwise misread the records of all keys as one
+   * shared state.
    */
   readonly type: 'declare' | 'declareRecords'
   readonly version: number
@@ -37,16 +40,17 @@ export interface Declaration {
 }
 
 /**
- * Raises the version of a shard of a store with `perKey`. The records are migrated later, one by
- * one, so commands do not have to pause.
+ * Raises the version of one shard in a store with `perKey`. The shard's records are migrated later,
+ * one by one, so commands do not have to pause.
  */
 export interface Raise extends Omit<Declaration, 'type'> {
   readonly type: 'raise'
 }
 
 /**
- * Asks the other hosts to run no commands while `host` migrates the state. If the shard already has
- * a claim, this entry replaces it only if `base` is the log index of that claim.
+ * A claim asks the other hosts to run no commands while `host` migrates the state. If the shard
+ * already has a claim, the new claim replaces the old one only if `base` is the log index of the
+ * old claim.
  */
 export interface Claim {
   readonly type: 'claim'
@@ -57,8 +61,8 @@ export interface Claim {
 }
 
 /**
- * The header of one page of a batch. The last page applies the whole batch, provided that the
- * state's revision (the log index of its last change) still equals `base`.
+ * The header of one page of a batch. The whole batch is applied when its last page arrives, but
+ * only if the state's revision (the log index of the state's last change) still equals `base`.
  */
 export interface Page {
   readonly type: 'page'
@@ -73,7 +77,7 @@ export interface Page {
 
 /**
  * The entries that move records from old shards to new shards during a reshard; see `handover.ts`.
- * Applying an entry twice is safe.
+ * It is safe to apply any of these entries twice.
  */
 export type HandoverEntry =
   /**
@@ -84,29 +88,33 @@ export type HandoverEntry =
       readonly type: 'receive'
       readonly token: string
       /**
-       * Tells the shard to keep its records. It is set if the attempt continues an earlier copy, or
-       * if the shard may hold the only copy of the records after a forced recovery.
+       * Tells the shard to keep its records. It is set if this attempt continues an earlier
+       * attempt. It is also set if a forced recovery has undone a finished copy, because this shard
+       * may then hold the only copy of the records.
        */
       readonly keepsRecords?: true | undefined
     }
   /**
-   * Carries the next piece of the text that fills a new shard. The text consists of lines of steps,
-   * like the text of a batch. Pieces are numbered from 1.
+   * Carries the next piece of the data that is being copied into a new shard. The data consists of
+   * lines of steps, like the text of a batch. Pieces are numbered from 1.
    */
   | { readonly type: 'install'; readonly token: string; readonly piece: number }
   /** Makes a new shard start serving requests. */
   | {
       readonly type: 'own'
       /**
-       * The attempt and the number of pieces that the shard must have received, or else the entry
-       * is ignored. It is absent only after a forced recovery, when the old shards may have lost
-       * their records.
+       * The token of the attempt that copied the records, and the number of pieces that were sent.
+       * The shard ignores this entry unless it has received all those pieces. This field is absent
+       * only after a forced recovery, when the old shards may have lost their records.
        */
       readonly copy?: { readonly token: string; readonly pieces: number } | undefined
-      /** The version and initial state of the old shards. It is absent if they were never used. */
+      /**
+       * The version and initial state of the old shards. This field is absent if the old shards
+       * were never used.
+       */
       readonly declared?: Pick<Declaration, 'version' | 'initial'> | undefined
     }
-  /** Permanently stops a shard from serving requests. */
+  /** Seals an old shard, which permanently stops it from serving requests. */
   | { readonly type: 'seal' }
   /** Deletes the records of a sealed shard. */
   | { readonly type: 'clear' }

@@ -1,9 +1,9 @@
-// Applies the log entries of a reshard, which moves the records of a store from old shards to new
-// shards (ADR 112).
+// Applies the log entries of a reshard. A reshard moves the records of a store from old shards to
+// new shards (ADR 112).
 //
-// A new shard first receives its records through its log, and then starts serving. An old shard is
-// first sealed, which stops it from serving, and later cleared of its records. A shard that is not
-// serving ignores all log entries except those of the reshard.
+// A new shard first receives its records as lines of text through its log, and then starts serving
+// calls. An old shard is first sealed, which means that it stops serving calls. Its records are
+// deleted later. A shard that is not serving ignores all log entries except those of the reshard.
 import type { LogIndex } from '@quorate/core'
 import type { Declaration, Header } from './entries.ts'
 import type { Request } from '../calls/messages.ts'
@@ -17,13 +17,11 @@ export type Handover =
        */
       readonly token: string
       /**
-       * The number of `install` entries that this attempt has applied. Each carries a piece of
-       * text.
+       * The number of `install` entries of this attempt that the shard has applied. Each entry
+       * carries one piece of the records' text.
        */
       readonly pieces: number
-      /**
-       * The received text after the last complete line. It is applied once the line is complete.
-       */
+      /** The parts of the last line received so far. The line is applied when its end arrives. */
       readonly rest: readonly string[]
     }
   | { readonly stage: 'sealed' | 'cleared' }
@@ -37,15 +35,15 @@ export interface HandoverTarget {
   /** Sets the shard's reshard stage. `undefined` means that the shard is serving. */
   enter(handover: Handover | undefined): void
   /**
-   * Deletes the records, the stored responses to idempotency keys and the users' byte counts.
-   * Client sessions are kept.
+   * Deletes the records, the responses stored for idempotency keys, and the counts of how many
+   * bytes each user stores. Client sessions are kept.
    */
   empty(): void
   /** Applies the changes in the complete lines of `text`, and returns the remaining text. */
   applyLines(text: string): string
   /**
-   * Makes the stage that was set by `enter` take effect: gives the state a new revision, and starts
-   * or stops the shard's timers and tasks.
+   * Completes a change of stage after `enter`. It sets the state's revision (the log index of its
+   * last change), and starts or stops the shard's timers and tasks.
    */
   settle(revision: LogIndex, declared?: Pick<Declaration, 'version' | 'initial'>): void
 }

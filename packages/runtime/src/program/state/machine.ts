@@ -1,9 +1,11 @@
 // The state machine of a program (the application's commands, queries and initial state). It holds
-// a JSON state with its timers and client sessions. It does not run commands: it applies their
-// effects, which one host has computed (ADR 76).
+// a JSON state with its timers and client sessions. It does not run commands. One host runs a
+// command and logs its effects, which are its changes and its response. Every replica of the group
+// then applies those effects (ADR 76).
 //
-// Release 0.2.0 instead logged the commands themselves, and every replica ran them. This is called
-// replay. A group uses replay until its log has a `declare` entry.
+// For compatibility with release 0.2.0, there is a second mode, called replay. In that mode the log
+// holds the commands themselves, and every replica runs them. A group uses replay until a `declare`
+// entry in its log switches it to effects.
 //
 // A command's function may run several times, but its effects are applied only once:
 //
@@ -12,16 +14,18 @@
 // 2. `program-replica.ts` routes the request to an executor, normally on the leader.
 // 3. `executor.ts` runs a batch of requests on its local state, and undoes them. A call whose
 //    response is already stored does not run, and gets that response (`batch.ts`, `sessions.ts`).
-// 4. `proposer.ts` logs the batch's effects, which are its changes and its responses. The entry
-//    also names the revision that the batch has read: the log index of the state's last change.
+// 4. `proposer.ts` logs the batch's effects. The entry also names its base, which is the revision
+//    that the batch has read. The revision is the log index of the state's last change.
 // 5. Every replica applies the effects here, but only if the state still has that revision.
 // 6. The executor responds if the batch was applied, and returns to step 3 if it was ignored.
 //
-// A call's changes and its response are applied together, so a state that has the changes also
-// recognizes a retry of the call. The revision check ensures that no other copy of the call was
-// applied between steps 3 and 5. Both rules are needed. For example, call 7 adds 1 to a counter,
-// which is 0 at revision 40. The client times out on host A and retries on host B. Neither host
-// finds a stored response, so both run the call:
+// Two rules keep a call from taking effect twice. First, a call's changes and its response are
+// applied together, so a state that has the changes also recognizes a retry of the call. Second,
+// the revision check ensures that no other copy of the call was applied between steps 3 and 5.
+//
+// Both rules are needed. For example, call 7 adds 1 to a counter whose value is 0 at revision 40.
+// The client times out on host A and retries on host B. Neither host finds a stored response, so
+// both run the call:
 //
 //   index  entry                                    result
 //   41     A: base 40, counter = 1, response to 7   applied; the revision is now 41
@@ -116,16 +120,19 @@ export interface Ledger {
    * two replicas with the same revision have the same state, timers and sessions.
    */
   readonly revision: LogIndex
-  /** The declared initial state. It has the fields that hosts have declared for this version. */
+  /**
+   * The initial state that hosts have declared in the log for this version. It combines the fields
+   * of all their declarations.
+   */
   readonly initial: Container
   /**
-   * The current claim, which pauses the shard's commands. It names a host that is migrating the
-   * state or running a slow command; see `claims.ts`.
+   * The current claim, if any. A claim is a marker that pauses the shard's commands. It names a
+   * host that is migrating the state or running a slow command; see `claims.ts`.
    */
   readonly migrator?: NodeId
   /**
-   * The pages received so far of a batch that spans several log entries. They have no effect until
-   * the last page arrives. `upload` identifies the batch.
+   * A large batch is split into pages, one per log entry. These are the pages that have arrived so
+   * far. They are not applied until the last page arrives. `upload` identifies the batch.
    */
   readonly staged?: { readonly upload: string; readonly pages: readonly string[] }
 }
@@ -159,8 +166,9 @@ export class ProgramMachine implements StateMachine {
   /** The replicated metadata. It is `undefined` while the group is unused or replays commands. */
   ledger: Ledger | undefined
   /**
-   * The shard's stage in a reshard, or `undefined` if the shard is serving. While it is set, timers
-   * and tasks stay stored in their records, but `timers` is empty so that they do not run.
+   * The shard's stage in a reshard, or `undefined` if the shard is serving. During a reshard,
+   * timers and tasks stay stored in their records, but `this.timers` is empty so that they do not
+   * run.
    */
   handover: Handover | undefined
   /**
@@ -174,8 +182,8 @@ export class ProgramMachine implements StateMachine {
    */
   replayedUntil: LogIndex | undefined
   /**
-   * The nested fields of `ledger.initial` that this host's program lacks, because another
-   * deployment of the application declared them. Valid only while `fitsProgram` is true.
+   * The nested fields of `ledger.initial` that this host's program lacks. They were declared by
+   * hosts that run another deployment of the application. Valid only while `fitsProgram` is true.
    */
   unknownFields: readonly Field[] = []
   /** Called after entries or a snapshot were applied. */
@@ -188,11 +196,14 @@ export class ProgramMachine implements StateMachine {
    */
   appliesAtOnce: boolean = false
   /**
-   * Returns the time for migrations whose result is not stored, as when a query reads a record that
-   * has not been migrated yet. The time may be an estimate.
+   * Returns the current time, which may be an estimate. It is used for migrations whose result is
+   * not stored, as when a query reads a record that has not been migrated yet.
    */
   timeMs: () => number = () => 0
-  /** Generates the ids of timers and tasks, and random backoff delays, in this host's batches. */
+  /**
+   * The source of timer ids, task ids and random backoff delays for the batches that this host
+   * runs.
+   */
   random: Random = createRandom(0)
   readonly placement: Placement
   readonly storage: StateStorage
@@ -224,7 +235,7 @@ export class ProgramMachine implements StateMachine {
     return this.timers.tasks
   }
 
-  /** The entry that declares this host's program. */
+  /** The log entry that declares the version and initial state of this host's program. */
   get declaration(): Declaration {
     const { version, initial } = this.program
     return { type: this.form.declarationType, version, initial }
@@ -309,8 +320,9 @@ export class ProgramMachine implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
-    // Copy only these fields, so that a remote caller cannot set others such as `isFromHost`. An
-    // application that routes queries itself may pass on a remote caller's bytes unchecked.
+    // Copy only these fields, so that a remote caller cannot set other fields. For example,
+    // `isFromHost` would reveal stack traces. An application that routes queries itself may pass on
+    // a remote caller's bytes unchecked.
     const { name, args, user, key } = parse<Invocation>(query)
     return encodeUtf8(this.answer({ name, args, user, key }))
   }
@@ -345,8 +357,10 @@ export class ProgramMachine implements StateMachine {
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
     const members = this.snapshotMembers()
     if (members['format'] !== 1) return this.storage.encode(this.tree, members)
-    // Replayed commands change the state without notifying `this.tree`, so that tree's key index
-    // and copy-on-write captures are invalid. Encode the snapshot at once with a new tree instead.
+    // Format 1 means that the group uses replay. Replayed commands change the state without
+    // notifying `this.tree`. That tree therefore has an outdated index of the state's keys, and
+    // cannot preserve old values for a snapshot that is read later. Instead, use a new tree and
+    // encode the whole snapshot synchronously.
     return [...new Tree().captured((capture) => encodeTree(capture, members))]
   }
 
@@ -388,10 +402,10 @@ export class ProgramMachine implements StateMachine {
    * Gives the state a new revision. This invalidates all batches in flight, ends any claim, and
    * discards the staged pages of an incomplete batch.
    *
-   * A restore from a backup must call this with the index of its own log entry, because the
-   * revision in the backup may be an index of another cluster's log. That index could happen to
-   * equal the revision that a batch in flight has read. The batch would then be applied to a state
-   * that it never saw.
+   * A restore from a backup must call this method with the index of the restore's own log entry.
+   * The revision in the backup must not be kept, because it may be an index of another cluster's
+   * log. That index could happen to equal the revision that a batch in flight has read. The batch
+   * would then be applied to a state that it never saw.
    *
    * The restore also replaces the sessions, so a call made after the backup loses its response
    * together with its changes. A retry of that call is applied once to the restored state. If the
@@ -408,8 +422,9 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Returns a read-only view of the state. The view uses the tree's key index only after the switch
-   * to effects, because replayed commands do not update that index.
+   * Returns a read-only view of the state. The tree keeps an index of the state's keys, but
+   * replayed commands do not update it. The view therefore uses that index only after the switch to
+   * effects.
    */
   view(state: Container = this.state): Container {
     return this.readOnlyDraft(state).root
@@ -428,8 +443,8 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Throws if the stored data was written by a store with `perKey` and the program has `initial`,
-   * or the reverse. The program's functions would corrupt such data.
+   * Throws unless the program has the same option, `perKey` or `initial`, as the store that wrote
+   * the data. Otherwise the program's functions would corrupt the data.
    */
   #checkForm(option: Program['form']): void {
     if (option === this.program.form) return
@@ -500,7 +515,8 @@ export class ProgramMachine implements StateMachine {
    * apply and ignore the same batches.
    *
    * Applying a batch changes the revision. If several batches have read the same revision, only the
-   * first whose last page is in the log takes effect. A duplicate of that batch is ignored too.
+   * batch whose last page comes first in the log takes effect. The other batches are ignored, and
+   * so is a duplicate of the applied batch.
    */
   #applyPage(header: Page, text: string, index: LogIndex): MaybePromise<Uint8Array> {
     const { base, upload = '', page = 0, more } = header
@@ -512,7 +528,8 @@ export class ProgramMachine implements StateMachine {
     const pages = ledger.staged?.upload === upload ? ledger.staged.pages : []
     if (page > pages.length) return STALE
     if (more === true) {
-      // The proposer retries a page if the result was lost. Do not stage such a duplicate.
+      // A host proposes a page again if it did not learn the result of its first proposal. Do not
+      // stage such a duplicate.
       if (page === pages.length)
         this.ledger = { ...ledger, staged: { upload, pages: [...pages, text] } }
       return APPLIED
@@ -586,9 +603,10 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Switches the group to effects, or adds the fields that are new in a host's `initial`. The
-   * values come from the entry, because replicas may run programs with different defaults. A
-   * declaration that adds nothing leaves the revision unchanged, so batches in flight stay valid.
+   * Switches the group to effects or, after the switch, adds the fields that are new in a host's
+   * `initial`. The fields' values come from the log entry, because replicas may run programs with
+   * different defaults. A declaration that adds nothing leaves the revision unchanged, so batches
+   * in flight stay valid.
    */
   #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
     const { version } = declaration
@@ -604,8 +622,8 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Raises the version of a shard of a store with `perKey`. This is refused while a slow command
-   * has a claim, because the new revision would discard that command's work.
+   * Raises the version of a shard in a store with `perKey`. The entry is ignored while a host holds
+   * a claim for a slow command, because the new revision would discard that command's work.
    */
   #raise({ version, initial }: Raise, revision: LogIndex): Uint8Array {
     if (version <= this.version || this.ledger?.migrator !== undefined) return STALE
@@ -616,8 +634,8 @@ export class ProgramMachine implements StateMachine {
 
   /**
    * Switches the group to effects by creating the ledger. If the group has replayed commands, it
-   * keeps its state, which gets version 1. An unused group takes its version and initial state from
-   * the declaration.
+   * keeps its state, and the state gets version 1. An unused group takes its version and initial
+   * state from the declaration.
    */
   #switchToEffects(declared: Declaration, revision: LogIndex): Uint8Array {
     const isUsed = this.version > 0
@@ -633,8 +651,9 @@ export class ProgramMachine implements StateMachine {
   }
 
   /**
-   * Records a claim, which pauses other commands. A migration or slow command needs that pause: on
-   * a busy shard, the revision would always change before its batch was ready.
+   * Records a claim, which pauses other commands so that a migration or slow command can finish.
+   * Without the pause, a busy shard would always change its revision before the batch of the
+   * migration or slow command was ready.
    *
    * A new claim replaces an existing claim only if `base` is the current revision, which proves
    * that the claiming host has seen the existing claim. If two hosts claim at the same time, the

@@ -8,8 +8,8 @@ export interface Placement {
   readonly shard: number
   shardOf(key: string): number
   /**
-   * Whether the shard was created by a reshard. Such a shard must receive its records before it
-   * serves requests.
+   * Whether the shard was created by a reshard. Such a shard must receive its records from the old
+   * shards before it serves requests.
    */
   readonly isAdded?: boolean | undefined
 }

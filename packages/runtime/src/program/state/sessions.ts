@@ -9,8 +9,9 @@
 //   call 5   runs: calls to different keys are concurrent, and may arrive in any order
 //   call 6   gets the stored response
 //
-// A call in an unknown session is refused too, and does not create the session. The session may
-// have been evicted after that call ran, so running the call could apply it a second time.
+// A call in an unknown session is refused too, and does not create the session. The call may
+// already have run in a session that was evicted later, so running it now could apply it a second
+// time.
 //
 // Sessions are replicated state, so every replica must evict the same sessions. For that reason the
 // limits are constants, eviction uses no clock, and read-only lookups do not affect the eviction
@@ -21,8 +22,8 @@ const SESSIONS_MAX = 4_096
 /** The limit on the total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
 /**
- * The maximum number of stored responses. Release 0.2.0 had no such limit, so the limit does not
- * apply to commands that are replayed from a log in that release's format.
+ * The maximum number of stored responses. Release 0.2.0 has no such limit. The limit is therefore
+ * not enforced when a replica runs commands from log entries in that release's format.
  */
 const RESPONSES_MAX = 262_144
 /**
@@ -32,14 +33,15 @@ const RESPONSES_MAX = 262_144
 const HEAP_LENGTH_MAX = 1_024
 /**
  * A user's weight is the total length of the user's stored responses, plus this amount for each
- * response. A single limit on the weight then bounds both their length and their number.
+ * response. A single limit on the weight then bounds both the length and the number of those
+ * responses.
  */
 const RESPONSE_WEIGHT = LENGTH_MAX / RESPONSES_MAX
 const USER_WEIGHT_MAX = LENGTH_MAX / 8
 
 /**
- * A floor above every sequence number. A session with this floor accepts no call, even on replicas
- * of release 0.3.0.
+ * A floor above every sequence number. Raising a session's floor to this value ends the session,
+ * because all its calls are then refused. This also works on replicas of release 0.3.0.
  */
 export const ENDED_FLOOR: number = 2 ** 53
 
@@ -63,8 +65,8 @@ export class Sessions {
   /** The sessions by id, least recently used first. */
   readonly #sessions = new Map<string, Session>()
   /**
-   * The most recently used session, if known. Most calls use the same session as the previous call,
-   * so this usually saves moving the session to the end of `#sessions`.
+   * The most recently used session, if known. Most calls use the same session as the previous call.
+   * That session is already at the end of `#sessions`, and need not be moved there.
    */
   #newest: Session | undefined
   #length = 0
@@ -81,9 +83,10 @@ export class Sessions {
   }
 
   /**
-   * Opens a session, and returns its id, which consists of a counter and the client's nonce. The
-   * nonce is needed because a restore from a backup rewinds the counter. Without the nonce, a new
-   * client could get the session id of a running client, and receive that client's responses.
+   * Opens a session, and returns its id. The id consists of a counter and a nonce that the client
+   * has chosen. The nonce is needed because a restore from a backup rewinds the counter. Without
+   * the nonce, a new client could get the session id of a running client, and receive that client's
+   * responses.
    */
   open(nonce: number | string): string {
     const id = `${++this.opened}-${nonce}`
@@ -134,21 +137,22 @@ export class Sessions {
   }
 
   /**
-   * Stores the response to a call, when the batch with that call's changes is applied. If an
-   * earlier step of the batch has evicted the session, the changes still apply, but the response is
-   * not stored. That is safe, because retries in an evicted session are refused.
+   * Stores the response to a call. A replica does this when it applies the log entry that holds the
+   * call's changes. If an earlier part of that entry has evicted the session, the changes still
+   * apply, but the response is not stored. That is safe, because retries in an evicted session are
+   * refused.
    */
   record(id: string, seq: number, floor: number, response: string): void {
     this.once(id, seq, floor, () => response)
-    // Evict a session that holds more than half of the allowed responses, so that a client that
-    // never raises its floor loses its own session before other clients lose theirs.
+    // Evict this session if it holds more than half of the allowed responses. A client that never
+    // raises its floor then loses its own session before other clients lose theirs.
     if ((this.#sessions.get(id)?.responses.size ?? 0) > RESPONSES_MAX / 2) this.#end(id)
     while (this.#count > RESPONSES_MAX) this.#end()
   }
 
   /**
-   * Returns the sessions of a user that must end to bring the user's stored responses within
-   * `USER_WEIGHT_MAX`. The least recently used sessions are chosen.
+   * Returns the ids of the sessions that must end to bring a user's weight within
+   * `USER_WEIGHT_MAX`. It chooses the user's least recently used sessions.
    */
   excessOf(user: string): string[] {
     if (this.#length + this.#count * RESPONSE_WEIGHT <= USER_WEIGHT_MAX) return []
@@ -164,8 +168,8 @@ export class Sessions {
   }
 
   /**
-   * Returns the sessions for a snapshot, in order of use. A replica that is restored from the
-   * snapshot then evicts the same sessions as the other replicas.
+   * Returns the sessions for a snapshot, least recently used first. A replica that is restored from
+   * the snapshot then evicts the same sessions as the other replicas.
    */
   save(): SavedSessions {
     const list: SavedSessions['list'] = [...this.#sessions].map(([id, { floor, responses }]) => [
@@ -177,9 +181,9 @@ export class Sessions {
   }
 
   /**
-   * Drops the responses whose sequence number is less than `below`. Responses are stored almost in
-   * order, so the scan stops at the first response that is still needed. An obsolete response that
-   * is stored after that point is dropped by a later scan.
+   * Drops the responses whose sequence number is less than `below`. The map is almost sorted by
+   * sequence number, so the scan stops at the first response that is still needed. Any obsolete
+   * responses further on in the map are dropped by a later scan.
    */
   #dropResponses({ responses }: Session, below: number): void {
     for (const [seq, response] of responses) {
@@ -210,8 +214,8 @@ function textOf(stored: Stored | undefined): string | undefined {
 }
 
 /**
- * Converts a response for a snapshot. A getter decodes a long response only when the snapshot
- * writes it.
+ * Converts a response for a snapshot. A long response is returned through a getter, so that it is
+ * decoded only when it is written to the snapshot.
  */
 function toSaved([seq, stored]: [number, Stored]): [number, string] {
   if (typeof stored === 'string') return [seq, stored]

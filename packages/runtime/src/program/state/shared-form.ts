@@ -1,5 +1,5 @@
-// Implements `StateForm` for `replicate` and for stores with `initial`. All keys of a shard share
-// one state and one set of timers.
+// Implements `StateForm` for programs run by `replicate`, and for stores that are defined with the
+// option `initial`. In this form, all keys of a shard share one state and one set of timers.
 import { ROOT } from '../../json/effects.ts'
 import { newFields } from '../../json/new-fields.ts'
 import { ignore } from '../../time/waiting.ts'

@@ -1,9 +1,9 @@
 // A store keeps its state in one of two forms, and `StateForm` hides the differences between them.
-// With `initial`, all keys of a shard share one state (`shared-form.ts`). With `perKey`, each key
-// has its own record (`record-form.ts`).
+// In a store defined with `initial`, all keys of a shard share one state (`shared-form.ts`). In a
+// store defined with `perKey`, each key has its own record (`record-form.ts`).
 //
-// A scope is the state and the timers that one call can change: those of the whole shard with
-// `initial`, and those of one record with `perKey`.
+// A scope is the state and the timers that one call can change. With `initial`, the scope is the
+// whole shard. With `perKey`, it is one record.
 import type { Clock, MaybePromise } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
 import type { Draft } from '../../json/draft.ts'
@@ -23,15 +23,16 @@ export interface StateForm {
   readonly declarationType: Declaration['type']
   readonly snapshotFormat: number
   /**
-   * The type of the log entry that starts a migration. `claim` pauses the shard while its whole
-   * state is migrated. `raise` only raises the version, and the records are migrated later.
+   * The type of the log entry that starts a migration. A `claim` entry pauses the shard while the
+   * shard's whole state is migrated. A `raise` entry only increases the shard's version, and the
+   * records are migrated later.
    */
   readonly migrationEntry: 'claim' | 'raise'
   /** The state of a shard before its first command. */
   firstState(initial: Container): Container
   /**
-   * Returns the fields to add to the shard's state when a program's initial state has changed from
-   * `declared` to `initial`.
+   * Returns the fields to add to the shard's state when the initial state in the store's definition
+   * has changed. `declared` is the old initial state, and `initial` is the new one.
    */
   newFields(declared: object, initial: object): readonly Field[]
   /** Builds the record index after a snapshot has been restored. */
@@ -48,17 +49,22 @@ export interface StateForm {
   positionOf(key: string | undefined): Position
   /** Runs a query and returns its response. Throws if the query throws. */
   runQuery(machine: ShardState, query: Invocation, draft?: Draft): string
-  /** Runs a command and returns its response. If this throws, the runner undoes the writes. */
+  /**
+   * Runs a command and returns its response. If this method throws, `runner` undoes the command's
+   * writes.
+   */
   runCommand(runner: Runner, kind: CommandKind, call: Invocation): string
   /** Lets `write` change the key's scope directly, without running a command. */
   change(runner: Runner, key: string | undefined, write: (scope: Scope) => void): void
 
   /**
    * Returns the keys of the scopes that may have timers. The scope of the whole shard has the key
-   * `undefined`. A promise among the keys must be awaited before more keys can be read from disk.
+   * `undefined`. The iterator yields a promise when it has to read more keys from disk. The caller
+   * must await that promise before it continues.
    *
    * @param onlyKey - if given, the records of other keys are omitted
-   * @param isWorkOnly - allows omitting the scopes that have neither tasks nor stored failures
+   * @param isWorkOnly - if true, the result need not include scopes that have no tasks and no
+   *   failed timers or tasks
    */
   timerScopes(
     machine: ShardState,
@@ -82,7 +88,7 @@ export interface ShardState {
 
 export type CommandKind = 'command' | 'timer'
 
-/** A point in a batch to which its writes can be rolled back. */
+/** A position in a batch of commands. The writes made after it can be rolled back. */
 export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth', number>>
 
 export type RunResult = { readonly response: string; readonly hasChanged: boolean }

@@ -17,8 +17,8 @@ export interface StateParts {
 }
 
 /**
- * The pages of a backup that is being restored. A shard receives them through its log, and keeps
- * them until the complete backup replaces its state.
+ * The pages (pieces) of a backup that is being restored. A shard receives them through its log, and
+ * keeps them until the last page has arrived and the backup replaces the shard's state.
  */
 export interface StagedPages {
   readonly length: number
@@ -36,11 +36,14 @@ export interface Restorable extends StateMachine {
 export interface StateStorage {
   /** Creates a state without records or timers. `fill` adds the tree's top-level properties. */
   partsOf(fill: (tree: Tree) => void): StateParts
-  /** Reads a snapshot into a new state. The caller must then call `load` on its indexes. */
+  /**
+   * Reads a snapshot into a new state. The caller must then call `load` on the returned `records`
+   * and `callers`.
+   */
   decode(chunks: AsyncIterable<Uint8Array>): Promise<StateParts>
   /**
-   * Encodes `members`, the top-level object of a snapshot, which may share objects with `tree`. The
-   * snapshot has the values at the time of this call, even if it is read after they change.
+   * Encodes a snapshot. `members` is its top-level object, and may share objects with `tree`. The
+   * snapshot has the values from the time of this call, even if they change before it is read.
    */
   encode(tree: Tree, members: object): Iterable<Uint8Array> | AsyncIterable<Uint8Array>
   newPages(): StagedPages

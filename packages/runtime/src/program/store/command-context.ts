@@ -1,4 +1,7 @@
 // Builds the object that a command, or the migration of a record, receives as `this`.
+//
+// A store is defined either with the option `initial` or with the option `perKey`. With `initial`,
+// each shard has a single state. With `perKey`, each key has its own state, stored in a record.
 import { QuorateError } from '@quorate/core'
 import { emptyLike } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
@@ -23,8 +26,9 @@ export interface Scope {
 export interface Target {
   readonly exists?: boolean
   /**
-   * The key to save in each new timer or task, in a store with `initial`. It is absent with
-   * `perKey`, where a timer is stored inside the record of its key.
+   * In a store with `initial`, the key of the current call, which is saved in each new timer or
+   * task. It is absent in a store with `perKey`, because there a timer is stored inside the record
+   * of its key.
    */
   readonly timerKey?: string | undefined
   readonly delete: () => void
@@ -43,8 +47,8 @@ export interface Run {
   readonly target: Target
   readonly now: () => number
   /**
-   * Generates the UUIDs of new timers and tasks. It is absent if the result of a migration is
-   * discarded, as in a query.
+   * Generates the UUIDs of new timers and tasks. It is absent if a record is migrated only to be
+   * read, as by a query, and the migrated record is not stored.
    */
   readonly identities?: Identities
 }

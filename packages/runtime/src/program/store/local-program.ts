@@ -13,15 +13,15 @@ import type { Placement } from '../state/placement.ts'
 export interface LocalContext {
   readonly clock: Clock
   /**
-   * All shards must share this generator. With equally seeded generators of their own, different
-   * shards would give their tasks the same idempotency keys.
+   * All shards must share this generator. If each shard had its own generator with the same seed,
+   * tasks in different shards would get the same idempotency keys.
    */
   readonly random: Random
   readonly placement: Placement
   onChange(): void
   /**
-   * Called when a timer's command or a record's migration throws, because no caller would receive
-   * that error.
+   * Receives the error when a timer's command or a record's migration throws. Neither has a caller
+   * that could receive the error.
    */
   onFailure(thrown: unknown): void
 }
@@ -38,7 +38,10 @@ export class LocalProgram {
     this.#apply(this.machine.declaration)
   }
 
-  /** Failed timers and tasks are always kept for a retry, as in a fully upgraded cluster. */
+  /**
+   * Whether failed timers and tasks are kept so that they can be retried. A real cluster keeps them
+   * once all its hosts support that feature.
+   */
   keepsWork(): boolean {
     return true
   }

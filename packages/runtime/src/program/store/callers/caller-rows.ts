@@ -1,8 +1,11 @@
-// A view of the caller tables (see `caller-tables.ts`) for one batch of commands. It overlays the
-// committed rows with the rows that the batch has written so far.
+// A shard stores data about its callers in two tables. `receipts` holds the responses to commands
+// that had an idempotency key. `charges` holds the bytes that each user has added to each record.
 //
-// A row is written only after its command has ended, so rolling back a failed command never has to
-// undo a row.
+// This module shows those tables as one batch of commands sees them: the committed rows, overlaid
+// with the rows that the batch has written so far.
+//
+// The rows for a command are written only after that command has ended, so rolling back a failed
+// command never has to undo a row.
 import { footprint } from '../../../json/values.ts'
 import type { BatchWrites } from '../../batches/batch-writes.ts'
 import type { Step } from '../../state/entries.ts'
@@ -43,8 +46,8 @@ export class CallerRows {
   }
 
   /**
-   * Returns the ids of the rows in `charges` that belong to a key. The result may contain
-   * duplicates and the ids of deleted rows.
+   * Returns the ids of the rows in `charges` that belong to the record with this key. The result
+   * may contain duplicates and the ids of deleted rows.
    */
   chargesOn(key: string | null): string[] {
     return [...(this.#tables.chargesOn(key) ?? []), ...(this.#chargesByKey.get(key) ?? [])]

@@ -1,7 +1,9 @@
 // The two tables in which a shard stores data about its callers (ADR 105):
 //
-// - `receipts` holds the response to each command that had an idempotency key.
-// - `charges` holds the number of bytes that each user has added to each record.
+// - `receipts` holds the response to each command that had an idempotency key. One row of this
+//   table is called a receipt.
+// - `charges` holds the number of bytes that each user has added to each record. One row of this
+//   table is called a charge.
 //
 // Both tables are part of the shard's replicated JSON tree, so they count toward the quota and are
 // included in snapshots. They are created only when the first row is written, because release 0.4.0
@@ -17,7 +19,10 @@ const ROWS_PER_TURN = 8_192
 export const TABLES = ['receipts', 'charges'] as const
 export type Table = (typeof TABLES)[number]
 
-/** Maps each snapshot format number to the number of the same format with the caller tables. */
+/**
+ * Maps the format number of a snapshot without these tables to the format number of the same
+ * snapshot with them.
+ */
 const FORMAT_WITH_TABLES: Readonly<Record<number, number>> = { 2: 4, 3: 5 }
 
 /**
@@ -30,8 +35,8 @@ export type Receipt = readonly [expiresAt: number, digest: string, response: str
 export type Row = Receipt | number | null
 
 /**
- * The id of a row is this tuple, encoded as JSON. A `null` key stands for the whole shard. A `null`
- * user stands for callers without a user name, such as hosts.
+ * The id of a row is this tuple, encoded as JSON. `key` is the key of a record, or `null` for the
+ * whole shard. A `null` user stands for callers without a user name, such as hosts.
  */
 export type RowId = readonly [key: string | null, user: string | null, idempotencyKey?: string]
 
@@ -44,8 +49,8 @@ export function partsOf(id: string): RowId {
 }
 
 /**
- * Returns the bytes that a row counts toward its user's storage limit. A charge counts its value,
- * and a receipt counts its own size.
+ * Returns the bytes that a row counts toward its user's storage limit. For a charge, this is the
+ * number stored in the row. For a receipt, it is the size of the row itself.
  */
 export function chargeOf(id: string, row: Row): number {
   return typeof row === 'number' ? row : footprint({}, id, row ?? undefined)
@@ -75,7 +80,10 @@ export class CallerTables {
     return (this.#nextExpiry ??= Math.min(...this.#receiptsByExpiry.keys()))
   }
 
-  /** Returns the ids of expired receipts. One call may return only the oldest of them. */
+  /**
+   * Returns the ids of expired receipts. The result can be incomplete and contain just the oldest
+   * of them.
+   */
   expired(nowMs: number): Iterable<string> {
     return (this.nextExpiry <= nowMs && this.#receiptsByExpiry.get(this.nextExpiry)) || []
   }
@@ -132,7 +140,7 @@ export class CallerTables {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Applies a committed write of a row. A `null` row deletes it. */
+  /** Applies a committed write of a row. If `row` is `null`, the stored row is deleted. */
   put(table: Table, id: string, row: Row): void {
     const { tree } = this
     if (!this.exist) for (const name of TABLES) tree.put(tree.root, name, emptyLike({}))

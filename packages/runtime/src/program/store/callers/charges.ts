@@ -1,9 +1,10 @@
 // Tracks how many bytes each end user has added to a record or, in a store with `initial`, to a
 // shard's state. That number is the user's charge, and it counts toward the user's storage limit.
 //
-// When data shrinks, the store cannot tell which user had added the removed bytes. It reduces the
-// charge of the user who made the change first, and then the other charges, largest first. The
-// charges of a record never add up to more than its size, so deleting the record clears them all.
+// When data shrinks, the store cannot tell which user had added the removed bytes. It first reduces
+// the charge of the user who made the change. If that charge is too small, it reduces the other
+// charges, largest first. The charges of a record never add up to more than the record's size, so
+// deleting the record clears them all.
 import { QuorateError } from '@quorate/core'
 import type { CallRequest } from '../../calls/messages.ts'
 import type { CallerRows } from './caller-rows.ts'
@@ -23,8 +24,9 @@ export function checkUserBytes(rows: CallerRows, { user, bytesMax }: Payer, byte
 /**
  * Updates the charges of `key` after its data has grown by `growth` bytes, which may be negative.
  *
- * Callers that have neither a storage limit nor a charge of their own are charged to one shared
- * row. When they later delete that data, the shared row shrinks, and no end user is credited.
+ * A payer who has neither a storage limit nor a charge on `key` does not get a separate charge. All
+ * such payers share one charge, which belongs to no user. When they later delete their data, the
+ * shared charge shrinks, and the charges of the end users stay the same.
  */
 export function charge(rows: CallerRows, key: string | null, payer: Payer, growth: number): void {
   const isLimited = payer.bytesMax !== undefined

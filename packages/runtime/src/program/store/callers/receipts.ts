@@ -1,5 +1,6 @@
-// Runs a command at most once per idempotency key. The response is stored in a receipt, and a retry
-// gets the stored response. The receipt is committed atomically with the command's changes.
+// Makes a command take effect at most once per idempotency key. The command's response is stored in
+// an entry called a receipt, and a retry gets the stored response. The receipt is committed
+// atomically with the command's changes.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isContainer } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
@@ -13,8 +14,9 @@ const MINUTE_MS = 60_000
 const DEFAULT_WINDOW_MS = 24 * 60 * MINUTE_MS
 
 /**
- * Returns the response stored for the idempotency key, or runs the command if there is none. Throws
- * if this host does not know the cluster's time.
+ * Returns the response stored for the idempotency key, or runs the command if no response is
+ * stored. Throws if this host does not know the cluster's time, which is needed to decide when a
+ * receipt expires.
  */
 export function invokeOnce(
   runner: CommandRunner,
@@ -29,8 +31,8 @@ export function invokeOnce(
     if (stored[1] !== digest) return conflict()
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
-  // The receipt stores its absolute expiry time, so all replicas agree on it even if their store
-  // definitions differ in `idempotencyWindowMs`.
+  // The receipt stores its absolute expiry time, so all replicas agree on that time even if their
+  // hosts have different values of `idempotencyWindowMs`.
   const { idempotencyWindowMs = DEFAULT_WINDOW_MS } = runner.machine.program
   const expiresAt = Math.ceil((nowMs + idempotencyWindowMs) / MINUTE_MS) * MINUTE_MS
   const response = runner.invoke('command', call, 0, (given) =>
@@ -41,8 +43,8 @@ export function invokeOnce(
 }
 
 /**
- * Whether a response is stored in a receipt. Errors caused by a bug or by a limit are not stored:
- * the command has changed nothing, and a retry may succeed once the cause is fixed.
+ * Whether a response should be stored in a receipt. Errors caused by a bug or by a limit are not
+ * stored: the command has changed nothing, and a retry may succeed once the cause is fixed.
  */
 function isFinal(response: string): boolean {
   return !isBugResponse(response) && !response.startsWith('{"error":{"name":"QuorateError"')
@@ -50,7 +52,7 @@ function isFinal(response: string): boolean {
 
 /**
  * Hashes a call's name and arguments. The hash ignores the order of object properties, because many
- * JSON libraries do not preserve it.
+ * JSON libraries do not preserve that order.
  */
 function digestOf({ name, args }: CallRequest): string {
   const json = JSON.stringify([name, args], (_, value: unknown) =>

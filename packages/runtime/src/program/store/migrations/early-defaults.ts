@@ -1,12 +1,13 @@
-// Decides which new fields get their default values before the migrations run. All other new fields
-// get their defaults after the migrations (ADR 106).
+// A new version of a store can add fields to the initial state, and a stored state then gets these
+// fields with their default values. This file decides which new fields get their defaults before
+// the migrations run. All other new fields get their defaults after the migrations (ADR 106).
 import type { Field } from '../../../json/new-fields.ts'
 import { migrationsAfter } from '../../program.ts'
 import type { Program } from '../../program.ts'
 
 /**
  * Returns the fields that get their defaults before the migrations run. Nested fields are never
- * included, because the object that contains them may still have its old meaning at that point.
+ * included, because a migration may still have to convert the object that contains them.
  */
 export function earlyDefaults(program: Program, fields: readonly Field[]): readonly Field[] {
   return program.migrationDefaults === 'after' ? [] : fields.filter(([path]) => path.length === 0)
@@ -16,8 +17,8 @@ export function earlyDefaults(program: Program, fields: readonly Field[]): reado
  * Finds a likely mistake: a migration tests whether a new field is absent, but the field gets its
  * default before the migration runs. Returns the names of such fields.
  *
- * The check searches the source text of the migrations and cannot see into helper functions, so use
- * the result only for a warning.
+ * This function searches the source text of the migrations, and cannot see into the helper
+ * functions that they call. Use the result only for a warning.
  */
 export function doubtfulDefaults(
   program: Program,

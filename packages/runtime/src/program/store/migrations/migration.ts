@@ -1,9 +1,9 @@
-// Computes the changes that migrate the whole state of a shard to this host's version, in a store
-// with `initial`.
+// Computes the changes that migrate a shard's state to the version of the store that this host
+// runs. This file handles stores with `initial`, which have one state per shard.
 //
-// Migration functions work on a plain copy, which is then compared with the original. Recording
-// their changes through proxies, as for commands, would block the host many times longer if the
-// state has a million objects.
+// Migration functions work on a plain copy of the state. The changes are then found by comparing
+// that copy with the original. Commands record their changes through proxies instead, but for a
+// state with a million objects, proxies would block the host many times longer.
 import type { Change } from '../../../json/changes.ts'
 import { diff } from '../../../json/diff.ts'
 import { addFields, missingFields, newFields } from '../../../json/new-fields.ts'
@@ -17,8 +17,8 @@ import { migrationsAfter, runMigration } from '../../program.ts'
 import { earlyDefaults } from './early-defaults.ts'
 
 /**
- * A migration has thrown or produced a state that is not JSON, or the quota has no space for the
- * copy of the state.
+ * Reports that a migration has thrown, that its result is not JSON, or that the storage quota has
+ * no space for the copy of the state.
  */
 export class MigrationError extends Error {}
 
@@ -26,9 +26,9 @@ export class MigrationError extends Error {}
  * Yields the changes in groups, each change as a JSON string. An empty group only gives the caller
  * a chance to pause. The state must not change until the generator has finished.
  *
- * @param limit - runs a migration function, under a time limit if there is one. It may run the
- *   function immediately, or at any time before the generator is resumed. In the second case, the
- *   caller must pass any error to the generator's `throw` method.
+ * @param limit - runs a migration function, under a time limit if there is one. `limit` may run the
+ *   function immediately, or may postpone it. A postponed function must run before the generator is
+ *   resumed, and if it throws, the caller must pass the error to the generator's `throw` method.
  */
 export function* migrationSteps(
   { machine, checkGrowth }: Pick<ProgramContext, 'machine' | 'checkGrowth'>,
@@ -44,9 +44,9 @@ export function* migrationSteps(
     return
   }
   try {
-    // Check that the copy fits the quota. Use `tree.footprint` rather than the smaller
-    // `tree.bytes`, which gives a discount for objects that have the same property names. The copy
-    // may lose that discount, because a migration may add or delete a property in every object.
+    // Check that the copy fits the quota. `tree.bytes` counts objects as smaller if they have the
+    // same property names. A migration may add or delete a property in every object, so the copy
+    // may lose that saving. Therefore use `tree.footprint`, which does not assume the saving.
     checkGrowth?.(tree.footprint)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
@@ -72,8 +72,8 @@ function addMissing(root: Container, fields: readonly Field[]): void {
 
 /**
  * Copies a state into the form that it would have after being stored: without prototypes, and with
- * no object referenced twice. The next migration then gets the same input as if it were deployed
- * separately.
+ * no object referenced twice. When several migrations run in a row, each then gets the same input
+ * as if each version had been deployed separately.
  */
 function* asStored(root: Container): Generator<readonly string[], Container> {
   const stored = new Tree()

@@ -1,15 +1,20 @@
 // Migrates a shard's state to this host's version of the store, once a majority of the voters runs
-// that version. To find out, the host surveys the members: it asks each for its version.
+// that version. To find out, the host runs a "survey": it asks every member of the shard for its
+// version.
 //
-// In a store with `perKey`, the host only raises the shard's version, and the records are migrated
-// one by one afterwards. In a store with `initial`, the host migrates the whole state:
+// In a store with `perKey`, each host first runs a "trial", a dry run of the migration on copies of
+// its records. The migrating host then only raises the shard's version, and the records are
+// migrated one by one afterwards.
 //
-// 1. It commits a claim, which is a log entry that pauses the shard's commands.
+// In a store with `initial`, the host migrates the whole state:
+//
+// 1. It commits a "claim", a log entry that makes all hosts pause the shard's commands.
 // 2. It runs the migrations on a copy of the state.
-// 3. It uploads the differences to the log, where they are applied atomically.
+// 3. It uploads the resulting changes to the log, and the replicas apply them atomically.
 //
-// The claim is not needed for safety, because an upload is ignored if the state has changed in the
-// meantime. Without the claim, however, that would happen to every large upload on a busy shard.
+// The claim is not needed for safety, because the replicas ignore an upload if the state has
+// changed since it was copied. Without the claim, however, they would ignore every large upload on
+// a busy shard.
 import { QuorateError, isMember } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
@@ -35,14 +40,15 @@ import { stackOf } from '../../calls/stacks.ts'
 import { isStop, stoppedError } from '../../limits/time-limits.ts'
 
 /**
- * How long this host respects another host's claim that shows no progress. The limit depends on
- * whether the claiming host is reachable. A slow migration can make its host seem unreachable, so
- * the `unreachable` limit doubles each time a claim expires, up to the `reachable` limit.
+ * Another host's claim expires if its migration shows no progress for this long. The limit depends
+ * on whether the claiming host is reachable. A slow migration can make its host seem unreachable.
+ * The `unreachable` limit therefore doubles each time a claim expires, until it equals the
+ * `reachable` limit.
  */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
 /**
- * A claim gets one extra millisecond for this many bytes of state. Copying and migrating a large
- * state takes long, and other hosts see no progress during that time.
+ * The limits in `CLAIM_MS` grow by one millisecond for every `CLAIM_BYTES_PER_MS` bytes of state.
+ * Copying and migrating a large state takes long, and other hosts see no progress during that time.
  */
 const CLAIM_BYTES_PER_MS = 20_000
 /** A failed migration is retried after this delay, because commands may have corrected the data. */
@@ -50,27 +56,28 @@ const RETRY_MS = 60_000
 const COMMIT_MS = 60_000
 /**
  * If voters do not respond, a survey may not show whether a majority runs this host's version.
- * After this many such surveys (about ten seconds), the host stops holding up a rolling restart.
+ * After this many such surveys (about ten seconds), this host lets a rolling restart continue
+ * without the migration.
  */
 const SILENT_SURVEYS_MAX = 20
 /**
- * How many times a host defers the migration to a host with a lower id before it migrates the shard
- * itself. This takes about three seconds, which is enough for the other host to finish a quick
- * migration or to announce a slow one.
+ * How many times this host leaves the migration to a host with a lower id before it migrates the
+ * shard itself. These deferrals take about three seconds in total. That is enough for the other
+ * host to finish a quick migration or to announce a slow one.
  */
 const DEFERRALS_MAX = 6
 
 /**
- * One queue per host. A host migrates one shard at a time, because each migration holds a copy of
- * the shard's state.
+ * The queue of migrations of each host. A host migrates one shard at a time, because each migration
+ * holds a copy of the shard's state.
  */
 const queues = new WeakMap<object, Exclusive>()
 
 export class Migrator {
   readonly #context: ProgramContext
   /**
-   * The trial, a dry run of the migration on this host's records. A store with `initial` needs no
-   * trial, because a failed migration leaves its shard unchanged.
+   * The trial of this host's records. A store with `initial` needs no trial, because a failed
+   * migration leaves its shard unchanged.
    */
   readonly #trial: StoreTrial | undefined
   #failure: string | undefined
@@ -86,11 +93,12 @@ export class Migrator {
   /** Whether a survey has shown that too few voters run this host's version to form a majority. */
   #isEarly = false
   #silentSurveys = 0
-  /** The claims that this host has seen expire, each identified by the log index of its entry. */
+  /** The log indexes of the claims that this host considers expired. */
   readonly #expired = new Set<LogIndex>()
   /**
-   * The value of `machine.ledger` when the claim last made progress, and the time. Every uploaded
-   * page replaces the ledger object, so a different object means progress.
+   * The value of `machine.ledger` when the claiming host last made progress, and the time of that
+   * progress. `machine.ledger` holds the state's metadata. Every log entry of an upload replaces
+   * that object, so a different object means progress.
    */
   #progress: readonly [unknown, number] = [undefined, 0]
 
@@ -100,15 +108,19 @@ export class Migrator {
     if (form.migrationEntry === 'raise' && program.version > 1) this.#trial = trialOf(context)
   }
 
-  /** The error message of the last migration or trial on this host, if it failed. */
+  /**
+   * The error message of the last migration or trial on this host, if that migration or trial
+   * failed.
+   */
   get failure(): string | undefined {
     if (this.heldAt !== undefined) return this.#trial?.failure
     return this.hasWork ? this.#failure : undefined
   }
 
   /**
-   * The older version that this host reports until its trial has passed, so that the host does not
-   * count toward the majority for the new version. It is `undefined` afterwards.
+   * Until its trial has passed, this host counts as running this older version. The host therefore
+   * does not count toward the majority for the new version. The value is `undefined` once the trial
+   * has passed.
    */
   get heldAt(): number | undefined {
     return this.#trial?.heldAt(this.#context)
@@ -132,12 +144,13 @@ export class Migrator {
   }
 
   /**
-   * Whether a rolling restart must wait for this host before it restarts the next one. Until the
-   * shard is migrated, the next host may be the last that can serve the old version.
+   * Whether a rolling restart must wait for this host before it restarts the next one. The wait is
+   * needed because, until the shard is migrated, the next host may be the last that can serve the
+   * old version.
    *
    * The restart may continue if a survey shows that more hosts must be upgraded first, or if voters
-   * have not responded for too long. Surveys begin only after the trial has passed, so the restart
-   * always waits for the trial.
+   * have not responded for too long. This host begins its surveys only after the trial has passed,
+   * so the restart always waits for the trial.
    */
   get isAwaited(): boolean {
     return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
@@ -158,8 +171,8 @@ export class Migrator {
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
     const { revision } = machine.requireLedger()
-    // If the shard has moved away from the claiming host, that host still responds, but can neither
-    // finish the migration nor release the claim. Treat it as unreachable.
+    // If the claiming host is no longer a member of the shard, it still responds, but it can
+    // neither finish the migration nor release the claim. Treat such a host as unreachable.
     const { membership } = this.#context.replica.consensus()
     const limitMs =
       host.reachable(migrator) && isMember(membership, migrator)
@@ -170,7 +183,10 @@ export class Migrator {
     return !this.#expired.has(revision)
   }
 
-  /** Releases any claim that this host has left behind, and migrates the shard if that is due. */
+  /**
+   * Releases any claim that remains from an earlier attempt of this host. Then migrates the shard
+   * if a migration is due.
+   */
   async step(): Promise<void> {
     const { host } = this.#context
     if (!this.#hasCaughtUp) await this.#catchUp()
@@ -236,11 +252,13 @@ export class Migrator {
     const survey = await surveyMembers(this.#context)
     const majority = majorityVersion(this.#context, survey)
     this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
-    // Keep waiting for a voter that has not responded: it may be upgraded and about to connect.
+    // Count the surveys that show no majority, instead of giving up at the first. A voter that has
+    // not responded may already be upgraded and about to connect.
     this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
     if (approvedVersion(this.#context, survey) < version || !this.#isWanted) return false
-    // Let the eligible host with the lowest id migrate first. If several hosts started slow
-    // migrations of different shards at once, a majority of the hosts could be blocked.
+    // Among the hosts that are ready to migrate, let the host with the lowest id go first. A slow
+    // migration blocks its host. If several hosts migrated different shards at once, a majority of
+    // the hosts could be blocked.
     const isAhead = ([id, report]: [NodeId, Report]): boolean =>
       id < host.id && (report.heldAt ?? report.version) === version && report.failure === undefined
     return ![...survey].some(isAhead) || ++this.#deferrals > DEFERRALS_MAX
@@ -294,7 +312,9 @@ export class Migrator {
     }
   }
 
-  /** Runs the migrations and uploads their changes. Resolves with whether they were applied. */
+  /**
+   * Runs the migrations and uploads their changes. Resolves with whether the changes were applied.
+   */
   async #upload(from: Ledger): Promise<boolean> {
     const { version, initial } = this.#context.machine.program
     const upload = new Upload(this.#context, from.revision)
@@ -308,8 +328,8 @@ export class Migrator {
     }
     const last = JSON.stringify(['version', version, initial] satisfies Step)
     if (!(await upload.write(lineOf([last])))) return false
-    // A slow migration may have cost this host its leadership, which can make the commit fail.
-    // Retry only the commit, so that the migration does not have to run again.
+    // This host may have lost its leadership during a slow migration, so the commit can fail. Retry
+    // only the commit, so that the migration does not have to run again.
     return retry(
       this.#context.host.clock,
       'the migration',

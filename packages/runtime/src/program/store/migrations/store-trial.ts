@@ -1,12 +1,14 @@
-// The trial of a store with `perKey`: before a host agrees to switch shards to a new version, it
-// runs the migration on copies of all its records (ADR 106). Until the trial has passed, the host
-// is counted as running the previous version, and does not report itself ready.
+// Tests the migration of a store with `perKey` before the store's shards switch to a new version
+// (ADR 106). In this test, called the trial, a host runs the migration on copies of all its
+// records. Until the trial has passed, the host does not report itself ready, and it counts as
+// running the previous version when a shard decides whether to switch.
 //
-// One verdict covers all of the store's shards on the host, because the deployment cannot be rolled
-// back once any shard has switched.
+// The trial passes or fails for all of the store's shards on the host together, because the
+// deployment cannot be rolled back once any shard has switched.
 //
-// If no member of a shard runs the previous version, the shard serves no calls during the trial. A
-// long trial of such a shard therefore ends early if a sample of its records passes.
+// If none of a shard's hosts runs the previous version, the shard serves no calls during the trial.
+// To shorten that outage, a long trial skips the shard's remaining records if the migration
+// succeeds on a sample of the shard's records.
 import { membersOf } from '@quorate/core'
 import { applyBacklogOf } from '../../../lanes/apply-backlog.ts'
 import { stackOf } from '../../calls/stacks.ts'
@@ -20,18 +22,19 @@ import type { TrialFailure } from '../records/trial-migration.ts'
 
 const NAMED_MAX = 5
 /**
- * The trial may give up once this many records have hit the migration's time limit, because each of
- * them blocks the host for the whole limit.
+ * A failing trial gives up early once this many records have hit the migration's time limit. Each
+ * such record blocks the host for the full length of that limit.
  */
 const STOPS_MAX = 3
 /**
- * The trial waits until all local shards have caught up with their logs, which a shard without a
- * quorum cannot do. After this long without progress, the trial starts without the missing shards.
+ * The trial waits until all of the store's shards on this host have caught up with their logs. A
+ * shard without a quorum cannot catch up, so after this long without progress, the trial starts
+ * without the shards that are still behind.
  */
 const ABSENT_SHARD_MS = 30_000
 /**
- * A failed trial is retried, because commands may have corrected the data. The delay is `factor`
- * times the duration of the trial, and at least `msMin`.
+ * A failed trial is retried, because commands may have corrected the records in the meantime. The
+ * delay before the retry is `factor` times the duration of the trial, and at least `msMin`.
  */
 const RETRY = { msMin: 60_000, factor: 10 }
 /**
@@ -81,11 +84,11 @@ export class StoreTrial {
   }
 
   /**
-   * Until the trial has passed, returns the older version that this host reports when the members
-   * decide whether `shard` may switch. Returns `undefined` once the host reports its real version.
+   * Returns the older version that this host counts as running when the hosts of `shard` decide
+   * whether to switch it. Returns `undefined` if the trial no longer holds back the switch.
    *
-   * This also applies to a shard that has never been used. Its first command would give it the new
-   * version, which would prevent a rollback.
+   * The trial also holds back a shard that has never been used. Otherwise, the shard's first
+   * command would give the shard the new version, and the deployment could not be rolled back.
    */
   heldAt(shard: ProgramContext): number | undefined {
     const { version } = shard.machine.program
@@ -99,8 +102,8 @@ export class StoreTrial {
   }
 
   /**
-   * Runs the trial on the shards that have not passed yet. It does not start while local shards are
-   * still catching up, or before the retry delay has elapsed.
+   * Runs the trial on the shards that have not passed yet. The trial does not start while shards on
+   * this host are still catching up, or before the retry delay has elapsed.
    */
   async run(shard: ProgramContext): Promise<void> {
     const { clock } = shard.host
@@ -169,9 +172,10 @@ function isHopeless(tally: Tally, program: Program): boolean {
 /**
  * Tries the migration on a shard's records, and adds the results to the tally.
  *
- * If the shard has already switched, its records count as passed. By default, a trial fails if more
- * than half of the counted records fail. Without the switched shards, a single bad record in the
- * last old shard could therefore fail the trial after a restart.
+ * The records of a shard that has already switched count as passed. This matters because, by
+ * default, a trial fails if more than half of the counted records fail. A host that restarts during
+ * a deployment may have only one shard left to switch. If only that shard's records were counted, a
+ * single bad record could fail the trial.
  */
 async function count(
   shard: ProgramContext,
@@ -183,7 +187,8 @@ async function count(
     tally.passed += records.size - records.failed.size
     return
   }
-  // A sample cannot verify `migrationFailuresMax`, which limits the failures among all records.
+  // `migrationFailuresMax` limits the failures among all records, so a sample is not enough if that
+  // option is set.
   let maySample = program.migrationFailuresMax === undefined
   let untried = records.size - records.failed.size
   for await (const results of tryRecords(shard)) {
@@ -205,8 +210,8 @@ async function count(
 }
 
 /**
- * Whether no host can serve the shard, because every member has reported a version that differs
- * from the version of the shard's state.
+ * Whether no host can serve the shard. This is the case if each of the shard's hosts has reported
+ * that it runs a version other than the version of the shard's state.
  */
 async function isUnserved(shard: ProgramContext): Promise<boolean> {
   const survey = await surveyMembers(shard)

@@ -1,13 +1,14 @@
-// Finds the fields that a new release of the application has added to `perKey`, and that an
-// existing record must still get with their default values.
+// The option `perKey` of a store gives the default fields of each record. A new release of the
+// application can add fields to `perKey`. This file finds the fields that an existing record lacks
+// and must be given.
 //
 // A record can lack a field for two reasons: the record is older than the field, or a command or
 // migration has removed the field on purpose. A removed field must not be added again, so the
-// record lists its path in `removed`.
+// record keeps the paths of its removed fields in the list `removed`.
 //
-// A release can list only the fields of its own `perKey`. If old code drops a new field during a
-// rolling deployment, by replacing the object that holds it, the field is therefore not listed, and
-// the new release adds it again.
+// A release adds a field to `removed` only if that field is in its own `perKey`. During a rolling
+// deployment, the old release may drop a new field by replacing the object that holds the field.
+// Such a field does not get into `removed`, so the new release adds it again.
 import { newFields, valueAt } from '../../../json/new-fields.ts'
 import type { Field } from '../../../json/new-fields.ts'
 import { isContainer } from '../../../json/values.ts'
@@ -26,9 +27,9 @@ export function fieldsToAdd(
 }
 
 /**
- * Computes a record's `removed` list after a command or migration has run. The record must have got
- * its default fields beforehand, so that any missing field is known to have been removed. Returns
- * the existing array if the list is unchanged.
+ * Computes a record's `removed` list after a command or migration has run. The default fields must
+ * have been added to the record before that run, so that any missing field is known to have been
+ * removed. Returns the existing array if the list is unchanged.
  */
 export function removedFields(
   { state, removed }: StoredRecord,
@@ -44,8 +45,8 @@ export function removedFields(
 }
 
 /**
- * Whether `value` has every field of `defaults`. This is a fast check before `newFields`. It avoids
- * allocations, because it runs twice for every command.
+ * Whether `value` has every field of `defaults`. This fast check lets callers skip `newFields`. It
+ * runs twice for every command, so it avoids allocations.
  */
 function hasAll(value: unknown, defaults: unknown): boolean {
   if (!isContainer(defaults) || Array.isArray(defaults) || !isContainer(value)) return true

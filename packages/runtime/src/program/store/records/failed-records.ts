@@ -1,5 +1,5 @@
-// Tracks the records of a shard whose migration has failed. It provides their count, and one
-// example for status reports.
+// Tracks a shard's failed records, which are the records that could not be migrated. Status reports
+// show their count and one example.
 
 export interface FailedRecord {
   readonly key: string

@@ -1,5 +1,6 @@
-// Validates the timers, tasks and failures of an imported record. Every replica indexes these
-// entries when it applies the record, so a malformed entry would stop the whole shard.
+// Validates the property `timers` of an imported record. Each entry of `timers` is a timer, a task,
+// or the failure log, which lists the record's failed timers and tasks. Every replica indexes these
+// entries when it stores the record, so a malformed entry would stop the whole shard.
 import { isInteger } from '@quorate/core/internal'
 import { isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
@@ -61,8 +62,8 @@ function isTimerOrTask(member: unknown): boolean {
 }
 
 /**
- * Validates the copy of a timer or task that is kept with a failure. The copy must be valid itself,
- * because a retry puts it back into `timers`.
+ * Validates the copy of a failed timer or task that the failure log keeps. The copy must be a valid
+ * entry, because a retry puts it back into `timers`.
  */
 function isKeptWork(work: unknown): boolean {
   try {

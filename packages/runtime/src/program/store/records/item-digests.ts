@@ -1,13 +1,14 @@
-// Checksums with which an interrupted reshard finds the data that it must still copy.
+// A reshard copies a store's data from old shards to new shards. After an interruption, it uses
+// these checksums to find the data that it must still copy.
 //
-// Each item (a record, or a row of the receipts or charges table) is assigned to a bucket by its
-// id. The checksums of the items are summed per bucket, once over the old shards and once over the
-// new shards. A bucket whose two sums differ is copied again.
+// An item is a record, or a row of the tables in which a shard stores data about its callers. Each
+// item is assigned to a bucket by its id. The checksums of the items are summed per bucket, once
+// over the old shards and once over the new shards. A bucket whose two sums differ is copied again.
 import { isContainer } from '../../../json/values.ts'
 
 /**
- * With this many buckets, a few changed items among a million cause at most a few percent of the
- * items to be copied again.
+ * The number of buckets. If a few items among a million have changed, their buckets hold at most a
+ * few percent of all items, and only those buckets are copied again.
  */
 const BUCKETS = 16_384
 
@@ -17,9 +18,9 @@ export function bucketOf(id: string): number {
 }
 
 /**
- * A 64-bit checksum of one item. The store's calls are blocked while all items are hashed, so the
- * checksum must be fast. It is therefore not cryptographic, and reads values without serializing
- * them.
+ * A 64-bit checksum of one item. Calls to the store are blocked until all items have been hashed,
+ * so the checksum must be fast. It is therefore not cryptographic, and reads values without
+ * serializing them.
  */
 export class ItemDigest {
   readonly bucket: number
@@ -50,8 +51,8 @@ export class ItemDigest {
   }
 
   /**
-   * Hashes a word that encodes the type and the length, and then the text, two characters at a
-   * time.
+   * First hashes one 32-bit number that combines `type` with the length of `text`. Then hashes the
+   * text, two characters at a time.
    */
   #addText(text: string, type: number): void {
     const { length } = text

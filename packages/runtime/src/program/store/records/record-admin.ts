@@ -1,6 +1,9 @@
 // Executes an operator's requests to write or delete whole records. No application code runs, so
 // these requests also work on records that cannot be migrated.
 //
+// The operator sends one document per key. A document holds the record's new content, or asks for
+// its deletion. It may also hold an `etag`, a hash of the record as the operator has read it.
+//
 // The writes are part of an ordinary batch of commands. A batch takes effect only if the state has
 // not changed since the batch read it, so checking an `etag` and writing the record are atomic.
 import { addFields } from '../../../json/new-fields.ts'
@@ -17,9 +20,10 @@ import { needsMigration } from './record.ts'
 import type { StoredRecord } from './record.ts'
 
 /**
- * A request to write documents to one shard. The documents must be validated, and their keys must
- * be distinct. Only the resulting changes are written to the replicated log, never the request. A
- * host of release 0.4.0 does not know this request, and responds with `EXPIRED`.
+ * A request to write documents to one shard. The sender must have validated the documents, and
+ * their keys must be distinct. Only the resulting changes are written to the replicated log, never
+ * the request. A host of release 0.4.0 does not know this request, and responds as if a client
+ * session had expired (`EXPIRED`).
  */
 export interface WriteRequest {
   readonly type: 'write'
@@ -91,7 +95,8 @@ function planOf(machine: ProgramMachine, document: RecordDocument, overwrite: bo
   if (stored?.state === undefined) {
     if (state === null) return ['unchanged']
     if (etag !== undefined) return conflict('the record was deleted after it was read')
-    // A deleted key may still have tasks, which must be kept.
+    // A key whose state was deleted may still have tasks. They are stored in `timers`, and must be
+    // kept.
     const timers = unlessEmpty({ ...document.timers, ...stored?.timers })
     return ['created', { ...stored, version, state, timers, removed: document.removed }]
   }
@@ -128,7 +133,8 @@ function mismatchOf(machine: ProgramMachine, document: RecordDocument): string |
 
 /**
  * Returns an error message if the document contains a task that another record also has. A shard
- * looks tasks up by idempotency key, so each idempotency key must be unique within the shard.
+ * finds its tasks by their idempotency keys, so no two tasks in a shard can have the same
+ * idempotency key.
  */
 function sharedTaskOf(
   { tasks }: ProgramMachine,
@@ -145,16 +151,18 @@ function sharedTaskOf(
 }
 
 /**
- * Returns the shard's version. A shard that has never been used has version 0, and will get this
- * host's version with its first write.
+ * Returns the store version that the shard has. A shard that has never been used has version 0. For
+ * such a shard, this function returns the version of this host's code, because the first write will
+ * give the shard that version.
  */
 function versionOf({ version, program }: ProgramMachine): number {
   return version || program.version
 }
 
 /**
- * Serializes a record for comparison. Missing default fields are filled in first, so a record
- * compares equal before and after the store has added them in the background.
+ * Serializes a record for comparison. A background job adds missing default fields to records. This
+ * function fills in those fields first, so its result is the same before and after that job has
+ * run.
  */
 function contentOf({ program }: ProgramMachine, record: StoredRecord): string {
   const { version, timers = {}, removed = [] } = record

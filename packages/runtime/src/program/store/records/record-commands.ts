@@ -6,9 +6,9 @@ import * as recordWrites from './record-writes.ts'
 import { needsMigration } from './record.ts'
 
 /**
- * Runs a command, after migrating its record if necessary. The quota is checked only once, for the
- * combined growth of both steps. A command can therefore delete an old record even if the quota has
- * no space for the migrated record.
+ * Runs a command, after migrating its record if necessary. The quota is checked against the
+ * combined growth of the migration and the command, not after each of them. A command can therefore
+ * delete an unmigrated record even if the migrated record would exceed the quota.
  */
 export function runOnRecord(
   runner: Runner,

@@ -1,4 +1,5 @@
-// The JSON format of a record (ADR 107) that operators use in files, the CLI and the console.
+// A store with `perKey` keeps one record for each key. A document is a record in the JSON format
+// that operators use in files, the CLI and the console (ADR 107).
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isInteger } from '@quorate/core/internal'
 import { STATE_DEPTH_MAX, TOO_DEEP, isContainer } from '../../../json/values.ts'
@@ -18,8 +19,8 @@ export interface RecordDocument {
   /** The store version that `state` conforms to. It defaults to the shard's version. */
   readonly version?: number | undefined
   /**
-   * A hash of the record's version and state when it was read. A write fails if they have changed
-   * since.
+   * A hash of the record's version and state at the time of reading. Writing the document fails if
+   * the version or state has changed since then.
    */
   readonly etag?: string | undefined
   /** Writing `null` deletes the key. */
@@ -27,15 +28,16 @@ export interface RecordDocument {
   /** If a write omits `timers`, the key keeps its current timers and tasks. */
   readonly timers?: StoredTimers | undefined
   readonly removed?: StoredRecord['removed']
-  /** Why the record could not be migrated. A write ignores it. */
+  /** Why the record could not be migrated. This field is ignored when the document is written. */
   readonly failure?: string | undefined
 }
 
 const FIELDS = ['key', 'state', 'version', 'etag', 'timers', 'removed', 'failure']
 
 /**
- * Hashes a record's version and state. Timers and tasks are excluded: a running task renews its
- * lease every few seconds, which would invalidate the tag before anyone could finish an edit.
+ * Hashes a record's version and state. Timers and tasks are excluded, because a running task
+ * updates its stored lease every few seconds. That would change the hash before anyone could finish
+ * an edit.
  */
 export function etagOf({ version, state }: StoredRecord): string {
   return sha256(encodeUtf8(JSON.stringify([version, state]))).slice(0, 32)

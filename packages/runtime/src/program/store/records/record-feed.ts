@@ -1,6 +1,7 @@
-// Streams a shard's data to the new shards of a reshard while the shard keeps serving. The feed
-// first scans all items, and then sends the items that have changed since. An item is a record, or
-// a row of the receipts or charges table.
+// During a reshard, a feed streams an old shard's data to the new shards while the old shard keeps
+// serving. The data consists of items. An item is a record, or a row of one of the two tables about
+// callers (`receipts` and `charges`). The feed first scans and sends all items. It then sends the
+// items that have changed since the scan began.
 //
 // The feed remembers only the ids of changed items, and reads each item's value when it sends the
 // item. Its memory use is therefore bounded by the number of ids, and an item that changes
@@ -20,13 +21,16 @@ const RECORDS_PATH = '["state"]'
 type Item = readonly [member: (typeof MEMBERS)[number], id: string]
 
 /**
- * Makes a feed send something other than a copy of every item. Such a feed does not track changes,
- * so the shard must have stopped serving.
+ * Selects what a feed sends instead of a copy of every item. A feed with a selection does not track
+ * changes, so it may be used only on a shard that is not serving.
  */
 export type FeedSelection =
   /** Sends the checksum of each item, in the format that `BucketSums` reads. */
   | { readonly type: 'digests' }
-  /** Sends the changes that copy or delete the items in these buckets; see `item-digests.ts`. */
+  /**
+   * Sends only the items in `buckets`, as changes that either copy or delete those items. A bucket
+   * is a group of items whose ids hash to the same number; see `item-digests.ts`.
+   */
   | { readonly type: 'copies' | 'deletions'; readonly buckets: readonly number[] }
 
 export class RecordFeed {
@@ -72,7 +76,10 @@ export class RecordFeed {
     this.close = () => subscriptions.forEach((unsubscribe) => unsubscribe())
   }
 
-  /** Whether the feed has become invalid, because a snapshot or restore has replaced the state. */
+  /**
+   * Whether the feed has become invalid, because a snapshot or restore has replaced the shard's
+   * state.
+   */
   get isLost(): boolean {
     return this.#machine.tree !== this.#tree
   }
@@ -87,7 +94,8 @@ export class RecordFeed {
 
   /**
    * Returns the next page of output, which may end in the middle of a line. Each line consists of
-   * the number of a new shard, a space, and the item's changes or checksum.
+   * the number of a new shard, a space, and either the checksum of one item or the changes that
+   * write or delete that item.
    */
   read(lengthMax: number): string {
     let text = this.#unsent
@@ -116,8 +124,8 @@ export class RecordFeed {
     for (const member of MEMBERS) {
       for (const id of member === 'state' ? records.scan() : callers.scan(member)) {
         if (typeof id !== 'string') yield id
-        // Skip the items that have changed, because they are sent after the scan. This includes new
-        // keys, which could otherwise keep the scan from ever ending.
+        // Skip the items that have changed, because they are sent after the scan. New items count
+        // as changed. If the scan included them, it might never end.
         else if (!this.#changed[member].has(id)) yield [member, id]
       }
     }
@@ -132,9 +140,9 @@ export class RecordFeed {
   }
 
   /**
-   * Returns the output line of an item, and its cost: the minimum number of characters that the
-   * item counts toward the page length. The cost limits the time spent on one page when items are
-   * skipped or hashed, which takes time but produces little output.
+   * Returns the output line of an item, and the item's cost. The item counts toward the page length
+   * with its cost or with the length of its line, whichever is greater. Skipping or hashing an item
+   * takes time but produces little output, so without the cost one page could take very long.
    */
   #lineOf(item: Item): readonly [line: string, cost: number] {
     const [member, id] = item

@@ -1,5 +1,5 @@
-// The `StateForm` implementation for stores with `perKey`, in which each key has a record with its
-// own state, version and timers.
+// Implements `StateForm`, the operations that depend on how a shard's state is laid out, for stores
+// with `perKey`. In such a store, each key has a record with its own state, version and timers.
 import { QuorateError, defined } from '@quorate/core'
 import { ROOT } from '../../../json/effects.ts'
 import type { Position } from '../../../json/effects.ts'
@@ -71,7 +71,8 @@ function recordOf({ records }: ShardState, key: string | undefined): StoredRecor
 
 /**
  * Returns the state that a query sees, or `undefined` if its key does not exist. If the record
- * needs a migration or new default fields, this is an updated copy, which is not stored.
+ * needs a migration or new default fields, the result is an updated copy of the state. The copy is
+ * not stored.
  */
 function currentState(machine: ShardState, query: Invocation): Container | undefined {
   const { program, shard, version } = machine

@@ -1,6 +1,7 @@
-// An in-memory index of a shard's records. It counts the records, tracks the keys that have timers
-// or a failed migration, and keeps the timer queue up to date. It is updated at every change, so
-// that none of this requires a scan of all keys.
+// An in-memory index of a shard's records. In a store with `perKey`, each key has one record, which
+// holds the key's state, timers and tasks. The index counts the records, tracks the keys that have
+// timers or a failed migration, and keeps the timer queue up to date. The index is updated at every
+// change, so none of this requires a scan of all keys.
 //
 // This class keeps all records in memory. `DiskRecords` extends it for records on disk.
 import type { Clock } from '@quorate/core'
@@ -15,13 +16,14 @@ import type { StoredRecord, StoredRecords } from './record.ts'
 const KEYS_PER_TURN = 8_192
 
 /**
- * An iterator over keys that may have to be read from disk. When it has to wait for a read, it
- * yields a promise instead of a key, and the caller should continue once that promise has resolved.
- * Records may change during the scan, but every record that exists throughout is included.
+ * An iterator over keys that may have to be read from disk. When the iterator has to wait for a
+ * read, it yields a promise instead of a key. The caller must await that promise before it
+ * continues. Records may change during the scan, but the scan includes every record that exists
+ * from its start to its end.
  */
 export type KeyScan = Generator<string | Promise<void>, void>
 
-/** The index of one shard's records. It stays empty in a store with `initial`. */
+/** The index of one shard's records. It stays empty in a store without `perKey`. */
 export class RecordIndex {
   /** The number of keys that exist. */
   size = 0
@@ -40,8 +42,9 @@ export class RecordIndex {
   }
 
   /**
-   * If records are on disk, the estimated heap bytes of those that cannot be evicted from the
-   * cache. Each record is counted at the size that it had when it was last written to disk.
+   * The estimated heap size of the records that are stored on disk but must also stay in memory. It
+   * is 0 if the store does not use the disk for its records. Each record is counted at the size
+   * that it had when it was last written to disk.
    */
   get pinnedBytes(): number {
     return 0
@@ -51,12 +54,15 @@ export class RecordIndex {
     return this.records[key]
   }
 
-  /** Whether a key exists. A deleted key does not, even if its record remains for its tasks. */
+  /**
+   * Whether a key exists. A deleted key does not exist, even if its record is kept because it still
+   * has tasks.
+   */
   has(key: string): boolean {
     return this.get(key)?.state !== undefined
   }
 
-  /** Like {@link scan}, but only for records in memory. */
+  /** Iterates over the keys of the records that are in memory. */
   keys(): Generator<string, void> {
     return this.tree.index.iterate(this.records)
   }
@@ -66,17 +72,20 @@ export class RecordIndex {
     return this.keys()
   }
 
-  /** The keys whose records may need a migration to the given version, or new default fields. */
+  /**
+   * The keys whose records may need a migration to the given version, or may lack fields that have
+   * been added to the store's `perKey` state.
+   */
   keysToSweep(_version: number): KeyScan {
     return this.scan()
   }
 
-  /** The keys that may have timers, tasks or failures. */
+  /** The keys that may have timers or tasks, including failed ones. */
   *keysWithTimers(): KeyScan {
     yield* this.withTimers
   }
 
-  /** The keys that may have tasks or failures. */
+  /** The keys that may have pending tasks, failed tasks or failed timers. */
   keysWithWork(): KeyScan {
     return this.keysWithTimers()
   }
@@ -117,7 +126,8 @@ export class RecordIndex {
 
   /**
    * Applies a change to the state, updates the index, and returns the key of the changed record.
-   * The path of a change has the form `['state', key, propertyOfRecord, …]`.
+   * The path of a change leads from the root of the shard's JSON tree, and has the form `['state',
+   * key, propertyOfRecord, …]`.
    */
   apply(change: Change): string {
     const path = change[1]
@@ -171,9 +181,9 @@ export class RecordIndex {
   }
 
   /**
-   * Indexes one entry of a record's `timers`. If the record's migration has failed, its timers are
-   * not queued: they cannot run, and would be reported as due over and over. Its tasks are still
-   * queued, because a task does not use the record's state.
+   * Indexes one entry of a record's `timers`, which holds both timers and tasks. If the record's
+   * migration has failed, its timers are not queued: they cannot run, and would be reported as due
+   * over and over. Its tasks are still queued, because a task does not use the record's state.
    */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
     this.queue.failures.update(key, timers ?? {}, id)

@@ -1,5 +1,5 @@
-// Migrates a copy of one record to this host's version of the store. A command then stores the
-// copy, whereas a query only reads it.
+// Migrates a copy of one record to this host's version of the store. If the record is migrated for
+// a command, the caller stores the copy. For a query, the caller only reads the copy.
 import { QuorateError, exactJson } from '@quorate/core'
 import { addFields, valueAt } from '../../../json/new-fields.ts'
 import { STATE_DEPTH_MAX, TOO_DEEP, withoutPrototypes } from '../../../json/values.ts'
@@ -17,8 +17,8 @@ import { fieldsToAdd, removedFields } from './default-fields.ts'
 import type { StoredRecord } from './record.ts'
 
 /**
- * Returns the migrated copy, which has no `state` if a migration has deleted the key. An error
- * thrown by a migration propagates to the caller.
+ * Returns the migrated copy. The copy has no `state` if a migration has deleted the record's key.
+ * An error thrown by a migration propagates to the caller.
  */
 export function migratedCopy(
   program: Program,
@@ -40,7 +40,8 @@ export function migratedCopy(
     const run: Run = { ...where, scope: record, user: undefined, target }
     runMigration(migration, record.state, commandContext(program, run))
     // Convert the record to its stored form, without prototypes or shared objects. The next
-    // migration then gets the same input as if it were deployed separately.
+    // migration then gets the same input as if the record had been stored and loaded between the
+    // two migrations.
     record = asStored(record)
     if (isDeleted) return { version, timers: record.timers }
   }
@@ -48,28 +49,30 @@ export function migratedCopy(
     ([path, key]) => valueAt(state as Container, [...path, key]) === undefined,
   )
   addFields(record.state as Container, neverHad)
-  // Rebuild `removed` from scratch. That drops the paths that are not in this version's `perKey`,
-  // so a later version can add fields with those names again.
+  // `removed` lists the fields that were deleted on purpose and must not get their defaults again.
+  // Rebuild the list from the fields that this version of the store defines. Other fields drop out
+  // of the list, so a later version can add fields with the same names.
   record.removed = removedFields({ version, state: record.state }, initial)
   return record
 }
 
-/** Returns a hash of the source text of all migrations and of the time limits. */
+/** Returns a hash that covers the time limits and the source text of all migrations. */
 export function migrationCodeOf({ migrations, limits }: Program): string {
   return keyOf([...Object.values(limits), ...Object.values(migrations)].map(String).join())
 }
 
 /**
- * Whether this exact migration code has already hit the time limit on this record. It must not run
- * again, because it would block the whole shard again.
+ * Whether the current migration code has already exceeded its time limit on this record. If so, the
+ * code must not run on the record again, because it would block the whole shard once more.
  */
 export function isStopped({ failure }: StoredRecord, program: Program): boolean {
   return failure?.stoppedCode !== undefined && failure.stoppedCode === migrationCodeOf(program)
 }
 
 /**
- * The error for a call to a record that cannot be migrated. The migration's error may quote the
- * record's state, so the message includes it only if the caller is a host.
+ * Creates the error for a call to a record that cannot be migrated. `cause` is the error that the
+ * migration threw. It may quote the record's state, so its text is included in the message only if
+ * the caller is a host.
  */
 export function notMigratedError(call: Invocation, version: number, cause: unknown): QuorateError {
   const reason = call.isFromHost === true ? errorText(errorResponse(cause)) : "see the hosts' logs"

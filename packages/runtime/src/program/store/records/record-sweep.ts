@@ -1,12 +1,12 @@
 // A background job that migrates records and adds new default fields to them, so that records are
 // updated even if no command uses them. The shard's leader scans its keys, and submits a `migrate`
-// request for each outdated record. The requests run like commands, on a host whose code has the
-// shard's version.
+// request for each outdated record. The requests run like commands, on a host whose application
+// code has the same version as the shard.
 //
-// One scan of all keys is called a pass. Its position is not stored, because each record shows
-// whether it is outdated. A new pass starts when the leader or the version changes, or when a
-// snapshot replaces the state. Each pass also retries every failed migration once, so deploying a
-// corrected migration repairs those records.
+// One scan of all keys is called a pass. The progress of a pass need not be stored, because each
+// record shows whether it is outdated. A new pass starts when the shard's leader or version
+// changes, or when a snapshot replaces the state. Each pass also retries every failed migration
+// once, so deploying a corrected migration repairs the records on which it had failed.
 import type { CallOptions } from '@quorate/core'
 import { Exclusive } from '../../../time/exclusive.ts'
 import type { BackgroundWork } from '../../replica/background.ts'
@@ -23,18 +23,19 @@ import { needsMigration } from './record.ts'
 const SCANNED_PER_STEP_MAX = 4_096
 const REQUESTS_MAX = 512
 /**
- * The pause after an attempt that has migrated no record, for example because the quota is full.
+ * The pause after an attempt that has migrated no record, for example because the shard has reached
+ * its storage quota.
  */
 const RETRY_MS = 2_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
 
 /**
- * Limits the load of the sweep. A step submits one group of requests. A host runs one step at a
- * time across all its shards, and then pauses for `factor` times the duration of that step. If a
- * replica is slow, steps take longer, so the pauses grow too.
+ * Limits the load that this job causes. A step is the submission of one batch of `migrate`
+ * requests. A host runs one step at a time across all its shards, and then pauses for `factor`
+ * times the duration of that step. If a replica is slow, steps take longer, so the pauses grow too.
  *
- * Without the pause, the sweeps of all hosts together saturate the CPUs. Major garbage collections
- * then find no idle time, and delay commands on every host that they pass through.
+ * Without the pause, the jobs of all hosts together saturate the CPUs. Major garbage collections
+ * then cannot run in idle time, so they delay a command on every host that handles it.
  */
 const PAUSE = { factor: 2, msMax: 1_000 }
 
@@ -73,7 +74,7 @@ export class RecordSweep implements BackgroundWork {
 
   /**
    * Starts a new pass. Call it when the leader changes, because another leader may have run older
-   * code and written records that lack this host's new fields.
+   * code. The records that it wrote may then lack default fields that this host's code defines.
    */
   restart(): void {
     this.#pass = undefined
@@ -132,7 +133,8 @@ export class RecordSweep implements BackgroundWork {
 
   /**
    * Scans more keys, and adds a request for each outdated record to the pass. If the next keys must
-   * be read from disk, it stops and returns the promise of that read.
+   * be read from disk, this method stops, and returns a promise that resolves when they have been
+   * read.
    */
   #scan(pass: Pass): Promise<void> | undefined {
     const { requests } = pass

@@ -1,5 +1,6 @@
-// Writes that affect a record as a whole, such as creating it, adding its default fields, or
-// deleting it.
+// Functions that change a record as a whole, for example by creating or deleting it. A record holds
+// the state, timers and tasks of one key, in a store whose option `perKey` gives the default state
+// of each key.
 import { defined } from '@quorate/core'
 import type { Container } from '../../../json/values.ts'
 import type { Scope } from '../command-context.ts'
@@ -27,8 +28,8 @@ export function completeRecord(writer: Writer, key: string): void {
 }
 
 /**
- * Updates the record's `removed` list with the `perKey` fields that its state lacks. Call it after
- * a command has changed the record.
+ * Lists in `record.removed` the `perKey` fields that the record's state lacks, so that their
+ * defaults are not added again. Call this function after a command has changed the record.
  */
 export function noteRemovedFields(writer: Writer, key: string): void {
   const record = existing(writer, key)
@@ -37,7 +38,10 @@ export function noteRemovedFields(writer: Writer, key: string): void {
     writer.writes.change(key, (draft) => Object.assign(draft, { removed }))
 }
 
-/** Stores a migration failure in the record. Returns `false` if it was already stored. */
+/**
+ * Stores a migration failure in the record. Returns `false` if the record already has the same
+ * failure.
+ */
 export function noteFailure(writer: Writer, key: string, failure: MigrationFailure): boolean {
   if (JSON.stringify(existing(writer, key).failure) === JSON.stringify(failure)) return false
   writer.writes.change(key, (draft) => Object.assign(draft, { failure }))
@@ -45,8 +49,9 @@ export function noteFailure(writer: Writer, key: string, failure: MigrationFailu
 }
 
 /**
- * Deletes a key's state and timers. Its tasks and their outcome commands are kept, including failed
- * ones that an operator can still retry. The record is removed if nothing is kept.
+ * Deletes a key's state and timers. The key's tasks are kept, and so are their outcome commands
+ * (the `done` or `failed` command that runs after a task). Failed tasks and failed outcome commands
+ * are kept too, if an operator can still retry them. The record is removed if nothing is kept.
  */
 export function deleteRecord(writer: Writer, key: string): void {
   const { version, timers = {} } = existing(writer, key)
@@ -58,14 +63,14 @@ export function deleteRecord(writer: Writer, key: string): void {
 }
 
 /**
- * Lets `write` change a record outside a command. If the key is deleted and has no timer, task or
- * failure left afterwards, its record is removed.
+ * Calls `write` to change a record outside a command. Afterwards, the record is removed if its key
+ * has been deleted and it holds no timer, task or failure.
  */
 export function changeRecord(writer: Writer, key: string, write: (scope: Scope) => void): void {
   const { machine, writes } = writer
-  // The record can be missing here. If a deleted key has only the timer of an outcome command left,
-  // firing that timer removes the record before the command runs. Recreate the record, so that the
-  // timer can be postponed or its failure can be stored.
+  // The record can be missing here. An outcome command is run by a timer. If that timer is all that
+  // remains of a deleted key, the record is removed when the timer fires, before the command runs.
+  // Recreate the record, so that `write` can postpone the timer or store its failure.
   if (machine.records.get(key) === undefined) writes.putRecord(key, { version: machine.version })
   writes.change(key, write)
   const { state, timers = {} } = existing(writer, key)

@@ -1,4 +1,5 @@
-// The stored form of one key of a store with `perKey` (ADR 102).
+// The stored form of a record. A store that is defined with the option `perKey` keeps one record
+// for each key (ADR 102).
 import type { Container } from '../../../json/values.ts'
 import { isTask, isTimer } from '../timers/stored-timers.ts'
 import type { StoredTimers, TimersMember } from '../timers/stored-timers.ts'
@@ -7,15 +8,21 @@ import type { StoredTimers, TimersMember } from '../timers/stored-timers.ts'
 export interface StoredRecord {
   /** The version of the store definition that `state` conforms to. */
   version: number
-  /** Absent if the key was deleted. The record then remains only for its tasks or failures. */
+  /**
+   * Absent if the key was deleted. The record is then kept only to hold the key's pending tasks, or
+   * its list of failed timers and tasks.
+   */
   state?: Container | undefined
   timers?: StoredTimers | undefined
   /**
-   * The paths of the `perKey` fields that commands or migrations have removed from `state`; see
-   * `default-fields.ts`.
+   * The paths of the fields that `perKey` defines but that commands or migrations have removed from
+   * `state`. These fields do not get their default values again; see `default-fields.ts`.
    */
   removed?: readonly string[] | undefined
-  /** Set if the record's migration has failed. Its timers do not fire while this is set. */
+  /**
+   * Set if the record's migration has failed. The record's timers do not fire while this field is
+   * set.
+   */
   failure?: MigrationFailure | undefined
 }
 
@@ -31,15 +38,15 @@ export interface MigrationFailure {
 /** The records of a shard, by key. */
 export type StoredRecords = Record<string, StoredRecord | undefined>
 
-/** Whether a record must be migrated before the store's code of `version` can use it. */
+/** Whether a record must be migrated before the given version of the store can use it. */
 export function needsMigration(record: StoredRecord | undefined, version: number): boolean {
   return record?.state !== undefined && record.version !== version
 }
 
 /**
- * Whether an entry of `timers` is kept when its key is deleted. Tasks and their outcome commands
- * (`done` and `failed`) are kept, so that one command can start a task, such as sending a last
- * message, and also delete its record.
+ * Whether an entry of a record's `timers` is kept when the record's key is deleted. Tasks are kept,
+ * and so are the timers that run a task's `done` or `failed` command. One command can therefore
+ * both start a task, such as sending a last message, and delete its own record.
  */
 export function outlivesRecord(timer: TimersMember | undefined): boolean {
   return isTask(timer) || (isTimer(timer) && timer.isOutcome === true)

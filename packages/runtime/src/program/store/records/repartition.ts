@@ -1,9 +1,14 @@
 // Converts the snapshots of a store with `perKey` into snapshots for a different set of shards. The
-// conversion is streamed line by line, so no shard's state is ever held in memory.
+// conversion is streamed line by line, so no shard's state is ever held in memory. Each line is a
+// JSON array of `[depth, key, value]` items; see `json/snapshot.ts`.
 //
-// Records are copied unchanged, with their versions, timers and tasks. Every new shard gets the
-// highest version of any old shard, and later migrates its older records as usual. Each row of the
-// receipts and charges tables goes to the shard of its key.
+// Records are copied unchanged, with their versions, timers and tasks. The version of a shard or
+// record is the version of the store's definition that its data belongs to. Every new shard gets
+// the highest version of any old shard, and later migrates the records that have an older version.
+//
+// A snapshot can also contain two tables: `receipts` (stored responses to commands) and `charges`
+// (the bytes that each user has added). Each row belongs to one record key, and goes to the new
+// shard of that key.
 //
 // Client sessions are dropped, because a session is valid only in its old shard. Clients open new
 // sessions, and a call that was in flight fails with `OUTCOME_UNKNOWN`.
@@ -30,7 +35,7 @@ interface Output {
 export class Repartition {
   /** For each new shard, the bytes that count toward the quota. Updated by `end`. */
   sizes: readonly number[]
-  /** For each new shard, the number of existing keys that it has received. */
+  /** For each new shard, the number of records that it has received, excluding deleted keys. */
   readonly records: number[] = []
   /** The approximate number of characters that `take` would return. */
   bufferedLength = 0
@@ -43,8 +48,8 @@ export class Repartition {
   #reader = new ItemReader()
   #sizes: number[] = []
   /**
-   * The current object or array at each depth. Only the objects of the `ledger`, which holds the
-   * shard's version, are filled with their contents.
+   * The object or array that is being read at each depth. Deeper items are added to these objects
+   * only within the snapshot's `ledger` property, which holds the shard's version.
    */
   #parents: Container[] = []
   #rootMember = ''
@@ -62,8 +67,8 @@ export class Repartition {
   }
 
   /**
-   * Starts to read an old snapshot. If `end` was not called for the previous snapshot, the caller
-   * must discard the output that it has taken from that incomplete snapshot.
+   * Starts to read an old snapshot. If the previous snapshot was abandoned without a call of `end`,
+   * the caller must discard everything that `take` has returned for that snapshot.
    */
   begin(): void {
     this.take()
@@ -78,7 +83,8 @@ export class Repartition {
   }
 
   /**
-   * Finishes reading an old snapshot. Call `take` before the next `begin`, which clears the buffer.
+   * Finishes reading an old snapshot. Call `take` before the next `begin`, because `begin` discards
+   * the buffered output.
    */
   end(): void {
     this.#reader.end()
@@ -121,8 +127,9 @@ export class Repartition {
     // follow are its contents, and go to the same shard.
     if (depth === 1)
       this.#shard = this.#partitioner.shardOf(isTable ? (partsOf(key)[0] ?? '') : key)
-    // Count only records that have `state`, because the record of a deleted key has none. In a
-    // large record, `state` arrives as a separate item at depth 2.
+    // Count only records that have a `state` property of their own. A deleted key can still have a
+    // record, but without that property. In a large record, the property arrives as a separate item
+    // at depth 2.
     if (!isTable && (depth === 1 ? 'state' in Object(value) : depth === 2 && key === 'state'))
       this.records[this.#shard] = (this.records[this.#shard] ?? 0) + 1
     if (this.#hasTables && this.#members.get(this.#shard) !== this.#rootMember) {

@@ -34,8 +34,9 @@ export class SnapshotRecords {
     if (depth <= 1) yield* this.#close()
     if (depth === 0) this.#isInState = key === 'state'
     if (!this.#isInState) return
-    // A small state arrives as one item at depth 0 that contains all records. In a large state,
-    // each record is an item at depth 1, and the contents of a large record follow as deeper items.
+    // The shard's `state` maps keys to records. If it is small, it arrives as one item at depth 0.
+    // If it is large, each record arrives as an item at depth 1, and the contents of a large record
+    // follow as deeper items.
     if (depth === 0)
       for (const record of Object.entries(value ?? {})) yield* this.#readItem([1, ...record])
     else if (depth === 1 && key.startsWith(this.#prefix))

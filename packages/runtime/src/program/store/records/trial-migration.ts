@@ -1,5 +1,6 @@
-// Runs the migrations on copies of one shard's records to find out whether they would succeed. This
-// trial stores nothing. It runs in short time slices, so that it does not block the host.
+// Runs a store's migrations on copies of one shard's records, to find out whether the migrations
+// would succeed. This is called a trial, and it stores nothing. A trial runs in short time slices,
+// so that it does not block the host.
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { ProgramContext } from '../../replica/context.ts'
@@ -12,7 +13,10 @@ import { migratedCopy, migrationCodeOf } from './record-migration.ts'
 import { needsMigration } from './record.ts'
 
 const SLICE = { records: 256, ms: 10 }
-/** The polling interval while another host is blocked by a slow migration of this store. */
+/**
+ * A trial pauses while a slow migration of the same store blocks another host. This is how often
+ * the trial checks whether it can continue.
+ */
 const WAIT_MS = 500
 const SAMPLE_FAILURE_RATIO = 0.1
 /** The number of keys per disk read. */
@@ -33,9 +37,9 @@ export interface TrialFailure {
 type TrialResult = 'passed' | 'skipped' | TrialFailure
 
 /**
- * Returns the `Run` that identifies the migration of one record to the code that enforces time
- * limits. Trials and real migrations use the same `Run`, so a migration that hits the time limit in
- * one counts as timed out in both.
+ * Returns the `Run` for the migration of one record. The code that enforces time limits uses a
+ * `Run` to identify a piece of work. Trials and real migrations use the same `Run`, so a timeout in
+ * either counts for both.
  */
 export function recordRunOf(
   { machine, runOf }: ProgramContext,
@@ -73,7 +77,10 @@ export async function* tryRecords(
   while (untried.length > 0) yield await next()
 }
 
-/** Whether the migration succeeds for nearly all of `size` evenly spaced records. */
+/**
+ * Tries the migration on a sample of `size` records. Returns false if too many of them fail, or if
+ * one exceeds the time limit.
+ */
 export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
   const sample = await sampleOf(context.machine.records, size)
   let failed = 0
@@ -87,13 +94,13 @@ export async function passesSample(context: ProgramContext, size: number): Promi
 }
 
 /**
- * Returns up to `size` existing keys, evenly spaced. Records in memory are sampled in the order of
- * their creation, and records on disk in key order.
+ * Returns up to `size` existing keys, picked at regular intervals from all keys. Records in memory
+ * are sampled in the order of their creation, and records on disk in key order.
  */
 export async function sampleOf(records: RecordIndex, size: number): Promise<readonly string[]> {
   const stride = Math.max(1, records.size / size)
   // Prefer `sortedKeys`, which does not load the records. Like `records.size`, it omits deleted
-  // keys that are stored only for their tasks or failures.
+  // keys whose records are kept only because they hold tasks or failed timers.
   const existing = records.sortedKeys('', SAMPLE_PAGE_KEYS)
   const sample: string[] = []
   let count = 0
@@ -127,9 +134,10 @@ async function trySlice(
       const record = machine.records.get(key)
       if (record === undefined || record.failure || !needsMigration(record, program.version))
         return 'skipped'
-      // Other hosts pause a shard's commands while a slow function runs on its current revision, so
-      // that the function's changes can be committed. A trial commits nothing, so it reports
-      // revision 0.
+      // A slow function reports to the other hosts which revision of the shard's state it has read.
+      // If that revision is the current one, they pause the shard's commands, so that the
+      // function's changes can still be committed. A trial commits nothing, so it reports revision
+      // 0 to avoid that pause.
       const run = { ...recordRunOf(context, key, code), revision: 0 }
       try {
         if (slow.wasStopped(run)) throw stoppedError('the migration', program.limits, option)
@@ -145,7 +153,7 @@ async function trySlice(
       const result = resultOf(key)
       results.push(result)
       // Also end the slice after a record that hit the time limit. The caller can then give up
-      // before the next record blocks the host again.
+      // before the migration of the next record blocks the host too.
       if (host.clock.now() > untilMs || (typeof result === 'object' && isStop(result.thrown)))
         return
     }

@@ -1,10 +1,12 @@
 // Gives each timer and task a UUID, called its identity. The identity of a task is its idempotency
 // key (ADR 102).
 //
-// After a restore from a backup, the timers and outcome commands (`done` and `failed`) that ran
-// after the backup run again. The tasks that they start must get the same idempotency keys as the
-// first time, so their identities are derived from the identity of the parent timer or task. A
-// restore does not repeat clients' calls, so work that a client starts gets a random identity.
+// A restore from a backup undoes everything that happened after the backup. Some timers therefore
+// run again, and so do some of the commands that receive a task's outcome (`done` and `failed`).
+// The tasks that they start must get the same idempotency keys as the first time. So the identity
+// of such a task is derived from the identity of its parent: the timer or task that ran the
+// command. A restore does not repeat clients' calls, so the timers and tasks that a client starts
+// get random identities.
 //
 // The derivation must never change: a later release must compute the same identities from a backup.
 import { encodeUtf8 } from '@quorate/core'
@@ -29,14 +31,16 @@ export function randomIdentities(now: () => number, random: Random): Identities 
  * Deterministic identities, for a command that is run by the timer or task with the identity
  * `parent`.
  *
- * A task's identity depends on its name and arguments, not on the order in which tasks are started,
- * because the command may see a different state after a restore. For example, if the command first
- * charged Ann and Bob, and charges only Bob after the restore, Bob's task must keep its identity.
- * Only tasks with equal names and arguments are distinguished by a counter.
+ * A task's identity depends on `parent` and on the task's name and arguments. It does not depend on
+ * the order in which tasks are started, because the command may see a different state after a
+ * restore. For example, a command starts tasks to charge Ann and Bob. After a restore, it starts
+ * only the task for Bob, and that task must keep its identity. A counter is used only to
+ * distinguish tasks with equal names and arguments.
  *
- * A timer's identity depends only on `parent` and the timer's id. That is unique, because a second
- * timer with the same id replaces the first. A timer's arguments may therefore differ after a
- * restore, for example by containing the time.
+ * A timer's identity depends only on `parent` and the timer's id. These two values are enough,
+ * because a second timer with the same id replaces the first. The identity therefore stays the same
+ * if the timer's arguments differ after a restore, for example because they contain the current
+ * time.
  */
 export function derivedIdentities(parent: string): Identities {
   const counts = new Map<string, number>()
@@ -52,12 +56,12 @@ export function derivedIdentities(parent: string): Identities {
 }
 
 /**
- * Returns a timer's identity. Earlier releases, such as 0.3.0, store timers without one. Their
- * identity is derived from values that a backup preserves.
+ * Returns a timer's identity. Release 0.3.0, for example, stores timers without an identity. The
+ * identity of such a timer is derived from values that a backup preserves.
  *
  * @param scope - the record's key in a store with `perKey`, or the shard number in a store with
- *   `initial`. A record does not use its shard number, because a restore may move it to another
- *   shard.
+ *   `initial`. The shard number cannot be used for a record, because a restore may move the record
+ *   to another shard.
  */
 export function identityOf(
   { identity, at, name, args }: StoredTimer,

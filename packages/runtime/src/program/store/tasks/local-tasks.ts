@@ -1,6 +1,7 @@
-// Runs the tasks of a store in tests of applications. An attempt changes the stored task in the
-// same way as on a real host. Unlike a host, this class does not poll for due tasks or renew
-// leases.
+// Runs the tasks of a store in an application's tests. Each attempt to run a task updates the
+// stored task in the same way as on a real host. Unlike a host, this class does not poll for due
+// tasks. It also does not renew leases. A lease reserves a running task for one host until the
+// lease expires.
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AttemptRefusals } from '../../calls/retried-refusals.ts'
@@ -45,7 +46,7 @@ export class LocalTasks {
 
   /**
    * The earliest time at which an attempt can start. It is `Infinity` if there are no tasks, or if
-   * all their names are at their concurrency limits.
+   * the concurrency limits keep all tasks from starting.
    */
   get nextAt(): number {
     const hasSlot = (name: string): boolean => this.#slots.free(name) > 0
@@ -78,8 +79,8 @@ export class LocalTasks {
       const message = `the task "${name}" of store "${this.#store.spec.name}" has no function: pass it in the option tasks of testStore, or to withTasks`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
-    // Run the `start` step as if the current time were the attempt's deadline. The lease then
-    // expires after that deadline, and needs no renewals.
+    // The `start` step takes a lease that is measured from the given time. Pass the attempt's
+    // deadline as that time, so that the lease outlasts the attempt and needs no renewals.
     this.#send(shard, stored, { step: 'start', at, started }, this.#context.clock.now() + timeoutMs)
     const abort = new AbortController()
     const free = this.#slots.take(name)
@@ -118,14 +119,17 @@ export class LocalTasks {
     unwatch()
     if (!isStored()) return
     this.#send(shard, stored, outcome)
-    // Report a failed assertion in a task's stub immediately. It would otherwise only cause a
-    // retry, and the test could pass.
+    // If an assertion fails inside the task's function, report the error immediately. Otherwise the
+    // error would only cause a retry of the task, and the test could pass.
     if ((thrown as Error | undefined)?.name === 'AssertionError') onFailure(thrown)
     else if (outcome.step === 'fail' && failed === undefined && !isStored())
       onFailure(thrown ?? new TypeError(outcome.error.message))
   }
 
-  /** Calls the task's function. Rejects when `signal` aborts, even if the function ignores it. */
+  /**
+   * Calls the task's function. Rejects when `signal` aborts, even if the function ignores the
+   * signal.
+   */
   #call(stored: StoredTask, signal: AbortSignal, refusals: AttemptRefusals): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason as Error))

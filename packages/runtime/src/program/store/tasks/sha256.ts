@@ -1,5 +1,6 @@
-// A synchronous implementation of SHA-256 (FIPS 180-4). Commands must be synchronous and can run in
-// browsers, which provide only an asynchronous digest function.
+// A synchronous implementation of SHA-256 (FIPS 180-4). A store's commands need it, because they
+// must be synchronous and can run in browsers. Browsers provide only an asynchronous digest
+// function.
 
 const PRIMES = Array.from({ length: 310 }, (_, at) => at + 2).filter((number, _, all) =>
   all.every((divisor) => divisor >= number || number % divisor !== 0),
@@ -11,8 +12,9 @@ const PRIMES = Array.from({ length: 310 }, (_, at) => at + 2).filter((number, _,
 const INITIAL = Int32Array.from(PRIMES.slice(0, 8), (prime) => Math.sqrt(prime) * 2 ** 32)
 const ROUNDS = Int32Array.from(PRIMES, (prime) => Math.cbrt(prime) * 2 ** 32)
 /**
- * The message schedule, shared by all calls. Each block overwrites it completely, so a call that
- * was stopped midway by a time limit cannot affect the next call.
+ * The standard's message schedule, shared by all calls of `sha256`. A watchdog thread can stop a
+ * slow command at any point, even in the middle of such a call. That cannot affect the next call,
+ * because each block of input overwrites the whole schedule.
  */
 const schedule = new Int32Array(64)
 

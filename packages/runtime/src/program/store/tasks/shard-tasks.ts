@@ -1,9 +1,10 @@
 // Decides which due tasks of one shard this host starts.
 //
 // Normally, the shard's leader starts all tasks. During a deployment, however, the leader may lack
-// a task's function, or run an older version than the shard's state. A replica that sees overdue
-// tasks therefore surveys the members: it asks each for its version and its task functions. The
-// first member that can run a task then starts it in place of the leader.
+// a task's function, or its code may have an older version than the shard's state. A replica that
+// sees overdue tasks therefore surveys the members of the shard's group: it asks each member for
+// its version and its task functions. If the leader cannot run a task, the first member in the list
+// that can run it starts it instead.
 //
 // If two hosts both try to start a task, only one of them gets the task's lease and runs it.
 import type { Replica, ShardId } from '@quorate/core'
@@ -25,7 +26,10 @@ export interface ShardTasksContext {
   timeMs(): number | undefined
   /** The names of the tasks that this host has functions for. */
   readonly names: readonly string[]
-  /** How many more tasks with this name the host's concurrency limits allow in this lane. */
+  /**
+   * How many more tasks with this name the host's concurrency limits allow to start. A lane is a
+   * queue of tasks: `suspect` for tasks that may have crashed a host, and `normal` for all others.
+   */
   freeSlots(name: string, lane: Lane): number
   /** Called when more tasks may be ready to start. */
   wake(): void
@@ -78,17 +82,18 @@ export class ShardTasks {
 
   /**
    * Yields the idempotency keys of the due tasks that fit within the concurrency limits. The caller
-   * must take a slot for each task before it requests the next key.
+   * must count each task toward those limits before it requests the next key.
    */
   *due(): Generator<string> {
     const { timeMs, freeSlots } = this.#context
     const [{ index }, nowMs] = [this, timeMs()]
     if (nowMs === undefined || this.dueInMs() > 0) return
     const names = this.#ownNames()
-    // Rotate the names, so that they take turns when they share a concurrency limit.
+    // Rotate the names, so that tasks with different names take turns if they share a concurrency
+    // limit.
     names.push(...names.splice(0, this.#turn++ % names.length))
-    // Suspects are tasks that may have crashed a host (see `suspects.ts`). Start the suspect that
-    // has been due longest. The suspect that ran during the latest crash then goes last.
+    // Suspects are tasks that may have crashed a host (see `suspects.ts`). Start them in the order
+    // in which they became due, so that the suspect that ran during the latest crash goes last.
     const byAge = [...names].sort(
       (a, b) => index.nextAt(a, 'suspect') - index.nextAt(b, 'suspect') || 0,
     )
@@ -129,8 +134,8 @@ export class ShardTasks {
   async #survey(): Promise<void> {
     const { host, wake, onMissing } = this.#context
     const { replica, program } = this.#local
-    // Besides catching up, the read barrier wakes a hibernating group, which then notices if it has
-    // lost its leader.
+    // The read barrier brings this replica up to date. It also wakes the group if the group was
+    // hibernating while idle, so that the group notices if it has lost its leader.
     await replica.readBarrier('quorum', { timeoutMs: SURVEY_EVERY_MS })
     const reports = await program.survey()
     const members = [replica.consensus().leader ?? '', ...reports.keys()]

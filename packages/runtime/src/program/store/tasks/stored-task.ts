@@ -1,4 +1,6 @@
-// The form in which a task is stored in the replicated state, and its creation by `this.task`.
+// Defines how a task is stored in the replicated state, and creates a task when a command calls
+// `this.task`. An attempt is one run of the task's function. While it runs, an attempt holds a
+// lease, which is the exclusive right to run the task for a limited time.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { copyOf } from '../../../json/values.ts'
@@ -20,7 +22,8 @@ interface TaskOptions {
 /** The options and progress of a task. */
 export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   /**
-   * Identifies the task. Unlike the task's id, it is not reused by a task that replaces this one.
+   * Identifies the task. A task that replaces this one has the same id, but a different idempotency
+   * key.
    */
   readonly idempotencyKey: string
   readonly attempts: number
@@ -33,16 +36,14 @@ export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   failures?: number
   /** The number of attempts whose lease has expired, for example because their host crashed. */
   expiries?: number
-  /**
-   * A token that identifies the attempt that holds the lease, which is the right to run the task.
-   */
+  /** A token that identifies the attempt that holds the lease. */
   lease?: string | undefined
   /** The error of the last failed attempt. */
   error?: string
   /**
-   * Set if the last attempt failed because a store refused a command that the task had sent. It
-   * identifies that command, so that the next attempt runs it again instead of getting the stored
-   * refusal; see `calls/retried-refusals.ts`.
+   * Identifies a command that the task sent and a store refused, if that refusal made the last
+   * attempt fail. A store normally saves a refusal and repeats it to every retry. For this command,
+   * the next attempt asks the store to run it again instead. See `calls/retried-refusals.ts`.
    */
   refusal?: string | undefined
 }
@@ -96,7 +97,7 @@ export function newTask(
   return [id, { name, args, task }]
 }
 
-/** Validates an option. `Infinity` is stored as `max`, because JSON cannot represent it. */
+/** Validates a numeric option. Returns `max` for `Infinity`, which JSON cannot represent. */
 function limitOf(option: string, value: number, max: number): number {
   if (value === Infinity) return max
   return checkInteger(`this.task: ${option}`, value, 1, max, 'INVALID_ARGUMENT')

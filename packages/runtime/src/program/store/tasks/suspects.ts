@@ -1,9 +1,10 @@
 // Prevents a task that crashes its host from making the host's other tasks fail too (ADR 106).
 //
-// A crash interrupts all running tasks, so it does not reveal which task caused it. A task that has
-// been interrupted twice becomes a suspect. A host starts its suspects one at a time: each gets a
-// turn, during which no other suspect starts. A further crash then usually counts against only the
-// suspect that caused it, and the other suspects can finish.
+// A crash interrupts all running tasks, so the task that caused the crash is unknown. A task that
+// has been interrupted twice becomes a suspect. A host starts its suspects one at a time: each gets
+// a turn, during which no other suspect starts. A further crash then usually interrupts only the
+// suspect that caused the crash, and the other suspects can finish. This matters because a task
+// normally fails after too many interruptions.
 import type { Clock } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
 import { ignore, within } from '../../../time/waiting.ts'
@@ -12,17 +13,19 @@ import { BACKOFF_MS, EXPIRIES_MAX } from './task-steps.ts'
 
 const SUSPECT_FROM = 2
 /**
- * The length of a new suspect's turn, which doubles with each further interruption. It starts
- * short, so that long tasks are barely delayed if two unrelated host failures have made them
- * suspects.
+ * The length of a new suspect's turn. The length doubles with each further interruption. Two
+ * unrelated host failures can make harmless long-running tasks suspects, so the first turn is
+ * short, and such tasks barely delay each other.
  */
 const FIRST_TURN_MS = 2_000
-/** After this many interruptions, a suspect's turn lasts until its attempt ends. */
+/** After this many interruptions, a suspect's turn lasts until the task stops running. */
 const WHOLE_ATTEMPT_FROM = 7
 
 /**
- * Counts the interruptions of a task that is due. If the task still has a lease, that lease has
- * expired. It is counted here, because `expiries` is incremented only when the next attempt starts.
+ * Counts the interruptions of a task that is due to start. Each attempt to run a task holds a
+ * lease, and `expiries` counts the leases that expired before their attempts ended. If a due task
+ * still has a lease, that lease has expired too. Add it here, because `expiries` includes it only
+ * once the next attempt starts.
  */
 function interruptionsOf({ expiries = 0, lease }: TaskState): number {
   return lease === undefined ? expiries : expiries + 1
@@ -33,9 +36,9 @@ export function isSuspect(task: TaskState): boolean {
 }
 
 /**
- * The extra delay before a task restarts after more than `EXPIRIES_MAX` interruptions. A task with
- * unlimited attempts is restarted forever. If it crashes its hosts, this delay gives them time to
- * serve requests between the crashes.
+ * Returns the extra delay before restarting a task that has had more than `EXPIRIES_MAX`
+ * interruptions. A task with unlimited attempts is restarted forever. If such a task keeps crashing
+ * hosts, this delay gives the hosts time to serve requests between the crashes.
  */
 export function restartDelayMs(task: TaskState): number {
   const excess = task.lease === undefined ? 0 : interruptionsOf(task) - EXPIRIES_MAX
@@ -45,8 +48,8 @@ export function restartDelayMs(task: TaskState): number {
 const turns = new WeakMap<Clock, SuspectTurn>()
 
 /**
- * Returns the `SuspectTurn` of the host that has this clock. All stores of a host share it, because
- * a crash of the process interrupts the tasks of them all.
+ * Returns the `SuspectTurn` of the host that has this clock. All stores of a host share one
+ * `SuspectTurn`, because a crash of the process interrupts the tasks of every store.
  */
 export function suspectTurnOf(clock: Clock): SuspectTurn {
   if (!turns.has(clock)) turns.set(clock, new SuspectTurn(clock))

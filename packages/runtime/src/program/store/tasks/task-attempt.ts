@@ -1,8 +1,9 @@
-// One attempt of a task. The attempt acquires the task's lease, which keeps other hosts from
-// starting the task. It then runs the task's function and reports the outcome.
+// One attempt to run a task. The attempt first acquires the task's lease. While the lease lasts,
+// other hosts cannot start the task. The attempt then runs the task's function and reports the
+// outcome.
 //
-// Its requests go to the shard's current leader, so the attempt survives leader elections and moves
-// of the shard.
+// The attempt's requests, such as acquiring or renewing the lease, are called steps. They go to the
+// shard's current leader, so the attempt survives leader elections and moves of the shard.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -16,19 +17,19 @@ import type { TaskStep } from './task-steps.ts'
 
 const RETRY_MS = 250
 /**
- * How long an aborted function keeps counting toward the concurrency limit. Without this bound,
- * functions that never return would eventually block all other tasks.
+ * How long an aborted function that has not returned still counts toward the limit on concurrent
+ * tasks. Without this bound, functions that never return would eventually block all other tasks.
  */
 const ABORT_GRACE_MS = 10_000
 
-/** The functions that a host has for the tasks of a store, and how many may run at once. */
+/** This host's implementations of a store's tasks, and how many tasks may run at once. */
 export interface TaskSettings {
   readonly functions: Readonly<Record<string, (this: never, ...args: never[]) => unknown>>
   readonly concurrency: number | undefined
   readonly concurrencyByName: ReadonlyMap<string, number>
 }
 
-/** The type of `this.use` in a task. It returns this host's client of a store. */
+/** The type of `this.use` in a task. That function returns this host's client of a store. */
 export type UseStore = (definition: never) => unknown
 
 /** The services that the host provides to an attempt. */
@@ -38,8 +39,8 @@ export interface AttemptContext {
   /** A signal that aborts when the host is shutting down and has stopped waiting for attempts. */
   readonly closed: AbortSignal
   /**
-   * Sends a step to the shard's leader. Resolves with whether it was accepted, or with `undefined`
-   * if that is unknown.
+   * Sends a step to the shard's leader. Resolves with whether the leader accepted the step, or with
+   * `undefined` if that is unknown.
    */
   send(step: TaskStep): Promise<boolean | undefined>
   call(signal: AbortSignal, refusals: AttemptRefusals): unknown
@@ -57,7 +58,8 @@ export class TaskAttempt {
   readonly #ending: Promise<TaskStep | undefined>
   #end: ((step: TaskStep | undefined) => void) | undefined
   /**
-   * The timer that detects the expiry of the lease. The lease is renewed only while this is set.
+   * The timer that detects the expiry of the lease. The lease is renewed only while this timer is
+   * set.
    */
   #expiry: Timer | undefined
   #leaseUntilMs = 0
@@ -70,7 +72,7 @@ export class TaskAttempt {
   }
 
   /**
-   * Requests the lease, and resolves with whether it was granted. If so, the caller must call
+   * Requests the lease, and resolves with whether it was granted. If it was, the caller must call
    * `run`.
    */
   async start(): Promise<boolean> {
@@ -82,8 +84,8 @@ export class TaskAttempt {
   }
 
   /**
-   * Runs the function and reports its outcome. Resolves once the attempt should stop counting
-   * toward the concurrency limit.
+   * Runs the function and reports its outcome. Resolves when the attempt no longer counts toward
+   * the limit on concurrent tasks.
    */
   async run(): Promise<void> {
     const { clock, closed, send } = this.#context
@@ -117,8 +119,8 @@ export class TaskAttempt {
   }
 
   /**
-   * Acquires or renews the lease. This host counts the lease's duration from before it sends the
-   * request, so the lease expires here before another host can acquire it.
+   * Acquires or renews the lease. This host measures the lease's duration from just before it sends
+   * the request. It therefore considers the lease expired before another host can acquire it.
    */
   async #lease(step: TaskStep): Promise<boolean | undefined> {
     const untilMs = this.#context.clock.now() + TASK_LEASE_MS

@@ -9,14 +9,15 @@ import { FailureIndex } from '../timers/failure-index.ts'
 import { isSuspect, restartDelayMs } from './suspects.ts'
 
 /**
- * A task's result is stored even if the quota is full, and the excess is called an overdraft. Once
- * the overdrafts for one task name add up to this many bytes, no more tasks with that name start.
+ * A task's result is stored even if the quota is full. The bytes that are stored in this way are
+ * called an overdraft. While the overdrafts of all tasks with the same name add up to this many
+ * bytes or more, no further task with that name starts.
  */
 const OVERDRAFT_BYTES_MAX = 131_072
 
 /**
- * The queue that a task waits in. Suspects, the tasks that may have crashed a host, have their own
- * queue because they start one at a time; see `suspects.ts`.
+ * The queue that a task waits in. A suspect is a task that may have crashed a host. Suspects have
+ * their own queue, because a host starts them one at a time; see `suspects.ts`.
  */
 export type Lane = 'normal' | 'suspect'
 
@@ -24,8 +25,8 @@ export type Lane = 'normal' | 'suspect'
 export class TaskIndex {
   readonly #entries = new Map<string, TimerId & { readonly stored: StoredTask }>()
   /**
-   * Separate queues for each task name, so that tasks that this host cannot run do not block the
-   * tasks that it can.
+   * Each task name has its own queues. Tasks that this host cannot run therefore do not block tasks
+   * with other names.
    */
   readonly #queues = new Map<string, Record<Lane, TimerQueue>>()
   readonly #overdrafts = new Map<string, number>()
@@ -58,8 +59,8 @@ export class TaskIndex {
   }
 
   /**
-   * Returns a deep copy of a stored task, with `key` filled in. The task's function may safely
-   * modify the arguments in the copy.
+   * Returns a deep copy of a stored task. If the task belongs to a record, the copy's `key` is the
+   * key of that record. The task's function may safely modify the arguments in the copy.
    */
   copyOf(idempotencyKey: string): StoredTask {
     const { stored, key = stored?.key } = this.#entries.get(idempotencyKey) ?? {}
@@ -93,15 +94,16 @@ export class TaskIndex {
 }
 
 /**
- * The timer queue of a shard, together with the indexes of its tasks and failures. Timers and tasks
- * are stored in the same object, so `enter` and `leave` pass each entry to the right index.
+ * The timer queue of a shard, together with the indexes of its tasks and failures. The replicated
+ * state keeps timers and tasks together in `timers` objects. `enter` adds an entry of such an
+ * object to the right index, and `leave` removes the entry again.
  */
 export class TimersAndTasks extends TimerQueue {
   readonly tasks: TaskIndex = new TaskIndex()
   readonly failures: FailureIndex = new FailureIndex()
   /** The number of timers that are on disk and have not been loaded into the queue. */
   unloaded = 0
-  /** No unloaded timer is due before this time. */
+  /** None of the timers that are only on disk is due before this time. */
   unloadedAt: number = Infinity
 
   constructor(timers: StoredTimers) {
@@ -115,7 +117,10 @@ export class TimersAndTasks extends TimerQueue {
     return this.size + this.unloaded
   }
 
-  /** The next time at which a timer must be fired or loaded from disk, or `Infinity` if never. */
+  /**
+   * The next time at which a timer must be fired or loaded from disk, or `Infinity` if there is no
+   * such time.
+   */
   get wakeAt(): number {
     return Math.min(this.nextAt, this.unloadedAt)
   }

@@ -1,5 +1,5 @@
 // Logs messages about the tasks of one store on a host. The messages are rate-limited, because an
-// outage of a service makes many tasks fail with the same error.
+// outage of an external service makes many tasks fail with the same error.
 import type { LogFields } from '@quorate/core'
 import type { Host } from '../../../api/host.ts'
 import { stackOf } from '../../calls/stacks.ts'
@@ -19,8 +19,9 @@ export class TaskLog {
   }
 
   /**
-   * Logs an attempt if it has failed. If the task has a `failed` command, an `ApplicationError` is
-   * an expected result, and is logged only at debug level.
+   * Logs an attempt of a task if the attempt has failed. A task can name a command that handles its
+   * final failure (`failed`). If such a task ends with an `ApplicationError`, that is an expected
+   * result, and is logged only at debug level.
    */
   outcome({ name, task }: StoredTask, outcome: TaskOutcome, thrown: unknown): void {
     if (outcome.step === 'succeed') return

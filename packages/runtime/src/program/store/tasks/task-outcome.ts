@@ -14,7 +14,7 @@ const ENVELOPE_BYTES = 512
 /** The error that a task's `failed` command receives. */
 export type TaskError = NonNullable<Response['error']>
 
-/** How an attempt has ended. */
+/** How one attempt to run a task has ended. */
 export type TaskOutcome =
   | { readonly step: 'succeed'; readonly result?: unknown }
   | {
@@ -22,14 +22,17 @@ export type TaskOutcome =
       readonly error: TaskError
       readonly isFinal: boolean
       readonly cause?: string | undefined
-      /** The refused command that made the attempt fail, if any; see `TaskState.refusal`. */
+      /**
+       * Set if the attempt failed because a store refused a command that the task had sent. It
+       * identifies that command; see `TaskState.refusal`.
+       */
       readonly refusal?: string | undefined
     }
 
 /**
- * Converts a result as `JSON.stringify` does. If the result cannot be converted or is too large,
- * the task fails without a retry, because a retry would repeat the side effect and return the same
- * result.
+ * Converts a task's return value into an outcome, by the rules of `JSON.stringify`. If the value
+ * cannot be converted or is too large, the task fails without a retry. A retry would only repeat
+ * the task's side effects and return the same value.
  */
 export function outcomeOfResult(
   { name, task }: StoredTask,

@@ -1,5 +1,6 @@
-// Executes a request that starts, renews or ends an attempt of a task. The request runs as part of
-// a batch, a group of requests whose changes are committed together.
+// Executes a request about an attempt, which is one try at running a task. A request starts the
+// attempt, reports that the attempt is still running, or ends the attempt. The request runs as part
+// of a batch, a group of requests whose changes are committed together.
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import { errorText, keptWork, recordFailure } from '../timers/failed-timers.ts'
 import { isTask } from '../timers/stored-timers.ts'
@@ -10,20 +11,21 @@ import { runTaskStep } from './task-steps.ts'
 import type { StepContext, TaskRequest } from './task-steps.ts'
 
 /**
- * Returns whether the request was accepted. Throws if this host does not know the cluster's time,
- * in which case the attempt resends the request.
+ * Returns whether the request was accepted. Throws if this host does not know the cluster's time.
+ * The host that runs the attempt then resends the request.
  *
- * A task's result is stored even if it exceeds the quota, because the `done` command that receives
- * it may be what frees space. The excess is recorded as an `Overdraft`. Release 0.4.0 ignores
- * overdrafts, so if the cluster has such a host, this function throws the quota error instead.
+ * A task's result is stored even if it exceeds the quota, because the task's `done` command needs
+ * the result and may itself free space. The added bytes are recorded as an `Overdraft`. Release
+ * 0.4.0 ignores overdrafts, so if any host runs that release, this function throws the quota error
+ * instead.
  */
 export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boolean {
   const { machine } = runner
   const found = machine.tasks.get(request.idempotencyKey)
   if (found === undefined) return false
   const { id, key } = found
-  // Check the stored task too. The index reflects only committed changes, and an earlier request in
-  // this batch may have cancelled, replaced or ended the task.
+  // Check the stored task too. The index `machine.tasks` reflects only committed changes, and an
+  // earlier request in this batch may have cancelled, replaced or ended the task.
   const current = machine.timersOf(key)[id]
   if (!isTask(current) || current.task.idempotencyKey !== request.idempotencyKey) return false
   const { name } = current
@@ -55,14 +57,15 @@ function runStep(
       const end: StepContext['end'] = (timer, error) => {
         if (timer === undefined) delete timers[id]
         else timers[id] = timer
-        // Record the failure for operators, unless it is an `ApplicationError` (which has
-        // `details`) that a `failed` command handles. Such an error, like a declined card, is
-        // expected.
+        // Record the failure for operators, unless it is an expected one, such as a declined card.
+        // A failure is expected if the error is an `ApplicationError` (recognized by its `details`)
+        // and the task has a `failed` command to handle it.
         if (error === undefined || (timer !== undefined && error.details !== undefined)) return
         const kept = runner.keepsWork && {
           cause: request.step === 'fail' ? request.cause : undefined,
-          // Allow a retry only if the task has no `failed` command. Otherwise that command runs
-          // now, and a retry would run a second outcome command.
+          // Keep the task for an operator to retry only if it has no `failed` command. If it has
+          // one, that command runs now. A retry would then run `done` or `failed` for the same task
+          // again.
           work: timer === undefined ? keptWork(current) : undefined,
         }
         const failed = { ...current, at: nowMs, error: errorText({ error }), ...kept }

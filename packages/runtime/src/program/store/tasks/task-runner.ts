@@ -1,5 +1,6 @@
-// Runs the tasks of one store on a host. Each running task takes a slot, and the concurrency limits
-// determine the number of slots.
+// Runs the tasks of one store on a host. One run of a task is called an attempt. Each attempt takes
+// a slot, and the store's concurrency limits determine the number of slots. An attempt also holds a
+// lease, which is stored in the shard and keeps other hosts from starting the same task.
 //
 // A task that waits for a slot is only an entry in an in-memory index. A backlog of tasks therefore
 // causes no log writes, and does not delay timers or commands.
@@ -25,7 +26,7 @@ const RENEW_EVERY_MS = TASK_LEASE_MS / 4
 const REQUEST_MS = TASK_LEASE_MS / 2
 /** How long running tasks may continue when their host shuts down. */
 const DRAIN_MS = 3_000
-/** How long `close` waits for outcomes and released leases to be stored. */
+/** How long `close` waits for the attempts to store their outcomes or release their leases. */
 const CLOSE_MS = 1_000
 
 interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
@@ -38,9 +39,12 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
     requests: readonly string[],
     options: CallOptions,
   ): Promise<readonly string[]>
-  /** Sends a request to the shard that owns `key` after a reshard. */
+  /** Sends a request to the new shard of `key`, after a reshard has moved that key. */
   follow(key: string, request: string, options: CallOptions): Promise<string>
-  /** Called before an attempt starts, with the names of the task's `done` and `failed` commands. */
+  /**
+   * Called before an attempt starts, with the names of the commands that will receive the task's
+   * result (`done`) or its error (`failed`).
+   */
   onStart(outcomeCommands: readonly (string | undefined)[]): void
   /** Called when an attempt has returned, thrown or timed out. */
   onRun(hasFailed: boolean): void
@@ -51,11 +55,12 @@ interface Source {
   readonly tasks: ShardTasks
   readonly send: ReturnType<typeof requestBatcher>
   isSealed(): boolean
-  /** The attempts, each with the idempotency key of its task. */
+  /** Maps each attempt to the idempotency key of its task. */
   readonly attempts: Map<TaskAttempt, string>
   /**
-   * How many attempts are waiting for their lease. Their tasks still look due in the index, so no
-   * more tasks are started from this replica until the count is 0.
+   * How many attempts are waiting for their lease. Their tasks still appear as due in
+   * `tasks.index`, and could be started twice. No more tasks are therefore started from this
+   * replica until the count is 0.
    */
   starting: number
 }
@@ -65,8 +70,8 @@ export class TaskRunner {
   readonly #log: TaskLog
   readonly #random: Random
   /**
-   * The replicas that have tasks, in round-robin order. The first gets the next free slots, and
-   * then moves to the end.
+   * The replicas that have tasks, in round-robin order. The first replica gets the next free slots,
+   * and then moves to the end of the set.
    */
   readonly #sources = new Set<Source>()
   readonly #attempts = new Map<TaskAttempt, Promise<void>>()
@@ -146,7 +151,7 @@ export class TaskRunner {
 
   /**
    * Stops starting tasks, and waits up to `DRAIN_MS` for the running attempts to end. Returns
-   * `undefined` if none is running.
+   * `undefined` if no attempt is running.
    */
   drain(options?: AbortOptions): Promise<unknown> | undefined {
     this.#starter.close()
@@ -155,7 +160,9 @@ export class TaskRunner {
     return (this.#draining ??= within(this.#context.host.clock, ended, DRAIN_MS, options))
   }
 
-  /** Aborts the running attempts, and hands their tasks to other hosts. */
+  /**
+   * Aborts the running attempts, and releases their leases so that other hosts can start the tasks.
+   */
   async close(options?: AbortOptions): Promise<void> {
     const { clock } = this.#context.host
     this.#starter.close()
@@ -172,8 +179,9 @@ export class TaskRunner {
 
   #update(source: Source): void {
     const { index, survey } = source.tasks
-    // Cancel the attempts whose tasks have been deleted. Skip this if a reshard has sealed the
-    // shard: its index is then empty, but its tasks and their leases continue in the new shards.
+    // Cancel the attempts whose tasks have been deleted. Skip this if the shard is sealed, which
+    // means that a reshard has stopped it from serving. The index of a sealed shard is empty, but
+    // its tasks and their leases continue in the new shards.
     for (const [attempt, key] of source.isSealed() ? [] : source.attempts)
       if (index.get(key) === undefined) attempt.cancel()
     if (index.size === 0) return void this.#sources.delete(source)

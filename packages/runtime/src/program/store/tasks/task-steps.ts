@@ -1,10 +1,12 @@
-// The steps by which an attempt changes its task in the replicated state. An attempt acquires a
-// lease, which keeps other hosts from starting the task, renews the lease while it runs, and
-// finally reports its outcome.
+// An attempt is one run of a task's function on a host. An attempt updates the task in the
+// replicated state by sending requests called steps. It first acquires a lease, which keeps other
+// hosts from starting the task. It renews the lease while the function runs, and finally reports
+// the outcome.
 //
-// Every step is safe to retry, so the requests need no client session for deduplication. The step
-// that ends a task replaces it with a timer for its `done` or `failed` command. Any later outcome
-// finds no task, and a timer fires only once, so a task never runs two outcome commands.
+// Every step is safe to retry, so steps need no client session for deduplication. The step that
+// ends a task replaces the task with a timer, and that timer runs the task's `done` or `failed`
+// command. Any later report of an outcome finds no task, and a timer fires only once. At most one
+// of the two commands therefore runs, and it runs only once.
 import type { Random } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
 import { errorText } from '../timers/failed-timers.ts'
@@ -13,23 +15,25 @@ import type { StoredTask, TaskState } from './stored-task.ts'
 import type { TaskError, TaskOutcome } from './task-outcome.ts'
 
 /**
- * The duration of a lease, which is long enough to outlast a leader election. If a host crashes,
- * another host restarts its tasks once their leases have expired.
+ * The duration of a lease. It is long enough to outlast a leader election. If a host crashes,
+ * another host restarts the crashed host's tasks once their leases have expired.
  */
 export const TASK_LEASE_MS = 6_000
 export const BACKOFF_MS: Readonly<Record<'min' | 'max', number>> = { min: 1_000, max: 300_000 }
 /**
- * A task fails once its lease has expired this many times, or `attempts` times if that is more.
+ * A task fails once its lease has expired this many times. If the task's option `attempts` is
+ * larger, that option is the limit instead.
  *
- * Expired leases are counted separately from failed attempts, because the function may never have
- * started. They need a limit because a task that crashes its process would otherwise crash one host
- * after another forever.
+ * An expired lease does not count as a failed attempt, because the task's function may never have
+ * started. Expiries still need a limit. Without one, a task that crashes its process would crash
+ * one host after another forever.
  */
 export const EXPIRIES_MAX = 10
 
 /**
- * A `start` step carries the values of `at` and `started` that its sender has read. It is refused
- * if they have changed, as they do when another host starts the task first.
+ * A `start` step carries the task's `at` and `started` fields, as the sender has read them. The
+ * step is refused if those fields have changed since, for example because another host has started
+ * the task first.
  */
 export type TaskStep =
   | ({ readonly step: 'start' } & Pick<TaskState, 'at' | 'started'>)
@@ -37,9 +41,9 @@ export type TaskStep =
   | TaskOutcome
 
 /**
- * A request to run one step. Only hosts send it, and it is refused if it comes from a remote
- * client. The response says whether the step was accepted. A host of release 0.3.0 does not know
- * this request, and responds with `EXPIRED`.
+ * A request to run one step. Only hosts may send this request, so it is refused if it comes from a
+ * remote client. The response says whether the step was accepted. A host of release 0.3.0 does not
+ * know this request, and responds with `EXPIRED`.
  */
 export type TaskRequest = TaskStep & {
   readonly type: 'task'
@@ -59,8 +63,9 @@ export interface StepContext {
 }
 
 /**
- * Applies a step to a task, and returns whether the request was accepted. `stored` must come from a
- * draft, the proxy that records changes for replication.
+ * Applies a step to a task, and returns whether the step was accepted. This function changes
+ * `stored` in place, so `stored` must come from the proxy that records state changes for
+ * replication.
  */
 export function runTaskStep(
   stored: StoredTask,
@@ -88,9 +93,10 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
-    // `refusal` lets the attempt that starts here run a refused command again. Clear it, so that it
-    // applies to no later attempt. This attempt may get a new refusal and act on it before being
-    // interrupted, and the next attempt must then see that same refusal.
+    // A store that refuses a command from a task normally repeats that refusal to every retry.
+    // `task.refusal` names one refused command that the attempt starting here may really run again.
+    // Clear the field, so that no later attempt may do the same. This attempt may be refused again,
+    // act on that refusal and then be interrupted. The next attempt must then get the same refusal.
     if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {

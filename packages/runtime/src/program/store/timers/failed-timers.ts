@@ -1,8 +1,9 @@
-// Reads and writes the failure log: the replicated list of failed timers and tasks, which an
-// operator can retry or dismiss (ADR 106).
+// Reads and writes the failure log, which is the replicated list of failed timers and tasks. An
+// operator can retry or dismiss each entry (ADR 106). The log is stored in the `timers` object of a
+// shard or record, beside the pending timers and tasks.
 //
-// The functions that write the log must get `timers` from a draft, the proxy that records changes
-// for replication.
+// The functions that change `timers` must be passed a draft of it. A draft is a proxy that records
+// changes so that they can be replicated.
 import { errorOf } from '../../calls/messages.ts'
 import type { Response } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
@@ -13,8 +14,9 @@ const ERROR_LENGTH_MAX = 256
 const CAUSES_MAX = 3
 
 /**
- * Returns the entries of the failure log with their ids. An entry is skipped if a new timer or task
- * has its id, because a host of release 0.3.0 reuses an id without deleting the old failure.
+ * Returns the entries of the failure log with their ids. An entry is skipped if a pending timer or
+ * task has the same id. This happens when a host of release 0.3.0 reuses an id, because that
+ * release does not delete the old failure.
  */
 export function failedTimers(timers: StoredTimers): readonly (readonly [string, FailedTimer])[] {
   // A failure that the current batch of commands has deleted is still present as `undefined`.

@@ -1,6 +1,7 @@
-// A background job on a shard's leader that deletes entries from the log of failed timers and
-// tasks. It deletes failures that are older than `TTL_MS`, and further failures if the log exceeds
-// its limit on count or size. The size limit shrinks when other data fills the quota.
+// A shard keeps a list of its failed timers and tasks, here called failures. This background job
+// runs on the shard's leader and deletes failures that are older than `TTL_MS`. It deletes further
+// failures if the list exceeds its limit on count or size. The size limit shrinks when other data
+// fills the quota.
 import type { CallOptions } from '@quorate/core'
 import { RESOLVED } from '../../calls/messages.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
@@ -22,13 +23,14 @@ const WITHIN: CallOptions = { timeoutMs: 2_000 }
  * Selects the failures to delete: all expired failures, and as many others as it takes to meet
  * `bytesMax` and `countMax`.
  *
- * Unexpired failures are grouped by function and by whether they can be retried (see `shareOf`).
- * They are selected by these rules:
+ * Unexpired failures are grouped by the name of the function that failed, and by whether they can
+ * be retried (see `shareOf`). They are selected by these rules:
  *
  * 1. The newest failure of each group is never selected, even if the limits stay exceeded.
  * 2. Failures that cannot be retried are selected before failures that can.
- * 3. The group that takes the most bytes loses its oldest failure first. A function that fails
- *    often therefore cannot push out the failures of a nightly job.
+ * 3. The next failure to be selected is the oldest one in the group that takes the most bytes. A
+ *    function that fails often therefore cannot push out the failures of a function that runs
+ *    rarely.
  */
 export function surplusOf(
   all: readonly IndexedFailure[],
@@ -65,8 +67,10 @@ export class FailureExpiry implements BackgroundWork {
   readonly #context: ProgramContext
   readonly #submit: SendRequests
   /**
-   * The result of the last check, if it found nothing to delete. No new check is needed while
-   * `FailureIndex.stamp` still equals `stamp`, until the oldest failure expires at `untilMs`.
+   * Set if the last `run` found nothing to delete. `stamp` is the value that `FailureIndex.stamp`
+   * had then, and `untilMs` is the time at which the oldest failure expires. `FailureIndex.stamp`
+   * changes whenever the failures change, so no new `run` is needed until it changes or `untilMs`
+   * is reached.
    */
   #checked: { readonly stamp: object; readonly untilMs: number } | undefined
   #comparedAtMs = -Infinity
@@ -85,11 +89,11 @@ export class FailureExpiry implements BackgroundWork {
   }
 
   /**
-   * Whether the failures exceed their limits although they have not changed since the last check.
+   * Whether the failures exceed their limits although they have not changed since the last `run`.
    * This happens when other data fills the quota, which lowers the size limit.
    *
-   * This method is called at every change of the state. To stay cheap, it compares the limits at
-   * most once per `PAUSE_MS`, and returns `false` in between.
+   * This method is called at every change of the state. To stay cheap, it compares the failures
+   * with their limits at most once per `PAUSE_MS`, and returns `false` in between.
    */
   #hasLostSpace(): boolean {
     const { host, machine, failureBytesMax, failuresMax } = this.#context

@@ -1,5 +1,8 @@
-// An in-memory index of a shard's failed timers and tasks. Failures rarely change, so the summary
-// is computed on demand and cached until the next change.
+// An in-memory index of a shard's failed timers and tasks, which are called failures here.
+//
+// The shard and each of its records can have a `timers` object, which holds timers, tasks and a log
+// of failures. Failures rarely change, so the summary of all these logs is computed on demand and
+// cached until the next change.
 import { footprint } from '../../../json/values.ts'
 import { failedTimers } from './failed-timers.ts'
 import { FAILURES_ID, failureLogIn } from './stored-timers.ts'
@@ -7,8 +10,8 @@ import type { FailedTimer, StoredTimers } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
 
 /**
- * The estimated overhead of a record, which is added to the size of every failure. A failure can be
- * the only reason why the record of a deleted key is still stored.
+ * The estimated size of an empty record. It is added to the size of every failure, because the
+ * record of a deleted key may remain stored only to hold that failure.
  */
 const RECORD_BYTES = 1_024
 
@@ -25,14 +28,17 @@ interface Summary {
   readonly counts: FailureCounts
   readonly bytes: number
   /**
-   * A lower bound on the bytes that deleting failures can free. It excludes the newest failure of
-   * each group (see `shareOf`), which is kept until it expires.
+   * A lower bound on the bytes that can be freed by deleting failures before they expire. The
+   * newest failure of each group (see `shareOf`) is not counted, because it is never deleted early.
    */
   readonly droppableBytes: number
 }
 
 export class FailureIndex {
-  /** A new object is assigned whenever a failure may have changed. Compare it by identity. */
+  /**
+   * This object is replaced whenever a failure may have changed. To detect a change, keep the
+   * object and later compare it with `===`.
+   */
   stamp: object = {}
   /**
    * Each `timers` object that contains a failure log, by the key of its record. The shard's own
@@ -89,9 +95,9 @@ export class FailureIndex {
 }
 
 /**
- * Returns the name of the group that a failure belongs to when space is divided among failures.
- * Each function has two groups: one for failures that can be retried, and one for those that
- * cannot.
+ * Returns the name of a failure's group. When failures must be deleted to free space, the remaining
+ * space is divided among the groups. Each timer command or task function has two groups: one for
+ * failures that can be retried, and one for failures that cannot.
  */
 export function shareOf({ failed: { work, kind, name } }: IndexedFailure): string {
   return `${work === undefined}/${kind}/${name}`

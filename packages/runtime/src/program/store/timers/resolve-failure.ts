@@ -1,4 +1,6 @@
 // Executes a request to retry or dismiss a failed timer or task, as part of a batch of commands.
+// Failed timers and tasks are listed in a failure log, and both actions remove the entry from that
+// log.
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
@@ -9,14 +11,15 @@ import type { StoredTimer, StoredTimers } from './stored-timers.ts'
 type Work = StoredTimer | StoredTask
 
 /**
- * For each batch, the idempotency keys of the tasks that it has retried. The task index does not
- * contain these tasks until the batch is committed.
+ * The idempotency keys of the tasks that each batch has retried. They are tracked here because
+ * `machine.tasks` does not contain these tasks until the batch is committed.
  */
 const retried = new WeakMap<CommandRunner, Set<string>>()
 
 /**
- * Retries or dismisses a failure, and returns whether the request took effect. A retry skips the
- * quota check, because the retried timer or task may be the one that frees space.
+ * Retries or dismisses a failure, and returns whether the request took effect. A retry is not
+ * checked against the storage quota, because the retried timer or task may be the one that frees
+ * space.
  */
 export function resolveFailure(
   runner: CommandRunner,
@@ -50,9 +53,9 @@ function logsOnly(timers: StoredTimers, id: string): boolean {
 }
 
 /**
- * Whether `work` is a task whose idempotency key is already in use in this shard. An import can
- * copy a failed task into a second record, but a shard can hold only one task per idempotency key.
- * If the idempotency key is free, this function reserves it for the rest of the batch.
+ * Whether `work` is a task whose idempotency key is already in use in this shard. Importing records
+ * can copy a failed task into a second record, but a shard can hold only one task per idempotency
+ * key. If the idempotency key is free, this function reserves it for the rest of the batch.
  */
 function isCopy(runner: CommandRunner, work: Work): boolean {
   if (!isTask(work)) return false
@@ -65,8 +68,9 @@ function isCopy(runner: CommandRunner, work: Work): boolean {
 }
 
 /**
- * Returns a copy of a failed timer or task that is due at `at`. A task's counts of failures and
- * interruptions are reset. A timer keeps its identity, and a task keeps its idempotency key.
+ * Returns a copy of a failed timer or task, and makes the copy due at `at`. A task's counts of
+ * failures and interruptions are reset. A timer keeps its UUID (`identity`), and a task keeps its
+ * idempotency key.
  */
 function dueAgain(member: Work, at: number): Work {
   if (!isTask(member)) return { ...member, at }

@@ -1,9 +1,11 @@
 // The types of the entries in the `timers` object of a shard or record, and their type guards.
 //
-// Besides timers, that object holds tasks and the failure log, so that they are moved, backed up
-// and cancelled by the same code as timers. Hosts of release 0.3.0 treat every entry as a timer.
-// Tasks and the failure log are therefore stored with a due time `at` that is never reached, so
-// that those hosts replicate them without running them. Their types do not declare that field.
+// Besides timers, that object holds tasks and the failure log, which lists the failed timers and
+// tasks. The code that moves, backs up and cancels timers therefore handles those entries too.
+//
+// Hosts of release 0.3.0 treat every entry as a timer. Tasks and the failure log are therefore
+// stored with a due time `at` that is never reached, so that those hosts replicate them without
+// running them. The types of tasks and of the failure log do not declare `at`.
 import type { Invocation } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
 
@@ -14,21 +16,22 @@ export const FAILURES_ID = '\0quorate.failures'
 export interface StoredTimer extends Invocation {
   readonly at: number
   /**
-   * The timer's UUID. The timers and tasks that its command starts derive their own UUIDs from it;
-   * see `tasks/identities.ts`.
+   * The timer's UUID. If the timer's command starts other timers or tasks, their UUIDs are derived
+   * from this UUID; see `tasks/identities.ts`.
    */
   readonly identity?: string | undefined
-  /** Set if this timer runs the outcome command (`done` or `failed`) of a finished task. */
+  /** Set for an "outcome timer", which runs the `done` or `failed` command of a finished task. */
   readonly isOutcome?: true
   readonly overdraft?: Overdraft
 }
 
 /**
- * Marks an outcome timer whose task result was stored although the quota was full. `task` is the
- * task's name, and `bytes` is how much the result made the state grow.
+ * An outcome timer holds the result of its task. An overdraft marks an outcome timer that was
+ * stored although the storage quota was full. `task` is the task's name, and `bytes` is how much
+ * the result made the state grow.
  *
- * A timer's command may normally reuse the space of the deleted timer without a quota check. It may
- * not reuse these `bytes`.
+ * A timer is deleted when it fires, and its command is normally allowed to reuse the freed space
+ * without a quota check. That allowance does not include these `bytes`.
  */
 export interface Overdraft {
   readonly task: string
@@ -36,7 +39,7 @@ export interface Overdraft {
 }
 
 /**
- * A copy of a failed timer or task, which a retry puts back into `timers`. The copy is a JSON
+ * A copy of a failed timer or task. A retry puts the copy back into `timers`. The copy is a JSON
  * string, because a string takes less memory than objects and adds no nesting depth to the state.
  */
 export interface KeptWork {
@@ -56,8 +59,9 @@ export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 
   /** The chain of the error's causes. */
   readonly cause?: string | undefined
   /**
-   * The timer or task to run on a retry. It is absent, and no retry is possible, if the task has a
-   * `failed` command or if the cluster had a host of release 0.4.0 at the time of the failure.
+   * The timer or task to run on a retry. Without it, no retry is possible. It is absent if the task
+   * has a `failed` command, or if the cluster had a host of release 0.4.0 at the time of the
+   * failure.
    */
   readonly work?: KeptWork | undefined
 }
@@ -66,8 +70,8 @@ export interface FailureLog {
   /** The failures, by the id of the failed timer or task. */
   readonly failures: Record<string, FailedTimer>
   /**
-   * The ids of slow commands whose host failed while running them, oldest first. An id appears once
-   * per interruption; see `limits/interruptions.ts`.
+   * The ids of slow commands whose host failed while running them, oldest first. An id is added
+   * each time that this happens; see `limits/interruptions.ts`.
    */
   readonly interrupted?: readonly string[]
 }

@@ -16,8 +16,8 @@ import type { StoredTimer } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
 
 /**
- * How long a timer is postponed if the quota is full or this host does not define its command. The
- * timer must not fail in these cases, because it has no caller that would retry it.
+ * How long a timer is postponed if the quota is full, or if this host does not define the timer's
+ * command. The timer must not fail in these cases, because it has no caller that would retry it.
  */
 const POSTPONE_MS = 5_000
 
@@ -25,10 +25,10 @@ const POSTPONE_MS = 5_000
  * Deletes a due timer and runs its command. Does nothing if earlier work in the same batch has
  * cancelled or rescheduled the timer.
  *
- * If the timer's record has an old version, this call only migrates the record, and the timer fires
- * in the next batch. The two steps are separate because the migration may change the timer, and
- * because a failed migration must not consume the timer. The record's other due timers also wait
- * for the next batch, so that they fire in order.
+ * If the timer belongs to a record from an older version of the store, this function only migrates
+ * the record, and the timer fires in the next batch. The two steps are separate because the
+ * migration may change the timer, and because the timer must not be lost if the migration fails.
+ * The record's other due timers also wait for the next batch, so that all its timers fire in order.
  */
 export function fireTimer(runner: CommandRunner, due: TimerId): void {
   const { machine } = runner
@@ -40,7 +40,10 @@ export function fireTimer(runner: CommandRunner, due: TimerId): void {
   if (!runner.migrate(due.key as string)) postpone(runner, due, timer)
 }
 
-/** Deletes the timer, task or logged failure with this id, and returns whether any existed. */
+/**
+ * Deletes the timer or task with this id, and any recorded failure with this id. Returns whether
+ * anything was deleted.
+ */
 export function cancelByOperator(runner: CommandRunner, { id, key }: TimerId): boolean {
   if (runner.machine.form.scopeOf(runner.machine, key)?.timers === undefined) return false
   let existed = false
@@ -55,12 +58,13 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   const { id, key = timer.key } = due
   const { refusals, failure, machine } = runner
   const identity = runner.identityOf(due, timer)
-  // A timer stored by release 0.3.0 has no `identity`. If its command schedules it again, the new
-  // timer has that field and is larger. Exempt this growth from the quota check, so that a
-  // repeating timer keeps firing when the quota is full.
+  // A timer stored by release 0.3.0 lacks the field `identity`, the timer's UUID. If the timer's
+  // command schedules the timer again, the new timer has that field and is therefore larger. Exempt
+  // this growth from the quota check, so that a repeating timer keeps firing when the quota is
+  // full.
   const allowance = timer.identity === undefined ? footprint({}, 'identity', identity) : 0
   const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
-  // Copy the timer. The command may modify its arguments, and must not modify the stored ones.
+  // Copy the timer, so that a command that modifies its arguments does not change the stored timer.
   const call = JSON.parse(JSON.stringify({ ...timer, identity })) as StoredTimer
   const response = runner.invoke('timer', { ...call, key }, freed - (timer.overdraft?.bytes ?? 0))
   const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
@@ -76,8 +80,8 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
 }
 
 function postpone(runner: CommandRunner, { id, key }: TimerId, timer: StoredTimer): void {
-  // Store the identity with the postponed timer. A timer without a stored identity derives it from
-  // its due time, so changing the due time would otherwise change the identity.
+  // Store the timer's UUID (`identity`) so that it stays the same. If it is not stored, it is
+  // derived from the due time, and postponing changes the due time.
   const identity = runner.identityOf({ id, key }, timer)
   runner.changeTimers(
     key,

@@ -1,4 +1,5 @@
-// Lists the timers, tasks and failures of a shard for operators.
+// Lists the timers, tasks and failures of a shard for operators. A failure is the stored entry of a
+// failed timer or task.
 import type { ShardId } from '@quorate/core'
 import type { Invocation } from '../../calls/messages.ts'
 import { failedTimers } from './failed-timers.ts'
@@ -7,8 +8,8 @@ import { failureLogIn, isTask, isTimer } from './stored-timers.ts'
 import type { StoredTimers } from './stored-timers.ts'
 
 /**
- * A listing omits the arguments of a failed timer or task whose JSON is longer than this. The timer
- * or task can still be retried.
+ * If the JSON of a failed timer or task is longer than this, a listing omits its arguments. The
+ * timer or task can still be retried.
  */
 const SHOWN_LENGTH_MAX = 32_768
 
@@ -18,8 +19,9 @@ export interface TimerRef {
   readonly shard: ShardId
   readonly id: string
   /**
-   * With `perKey`, the key of the record that holds the timer. With `initial`, the key of the
-   * command that scheduled it, which is informational because ids are unique within the shard.
+   * In a store with `perKey`, the key of the record that holds the timer or task. In a store with
+   * `initial`, the key of the command that scheduled it. In the second case the key is only for
+   * information, because the id alone is unique within the shard.
    */
   readonly key?: string | undefined
 }
@@ -32,8 +34,9 @@ export interface TimerRow extends TimerRef {
   /** The name of the timer's command or of the task's function. */
   readonly name: string
   /**
-   * A time in milliseconds since 1970, whose meaning depends on `state`: the due time (`waiting`),
-   * the end of the task's lease (`running`), or the time of the failure (`failed`).
+   * A time in milliseconds since 1970. For a `waiting` row, it is the due time. For a `running`
+   * row, it is the end of the lease, the period for which a host has reserved the task. For a
+   * `failed` row, it is the time of the failure.
    */
   readonly atMs: number
   readonly user?: string | undefined
@@ -41,7 +44,10 @@ export interface TimerRow extends TimerRef {
   readonly cause?: string | undefined
   readonly canRetry?: true | undefined
   readonly args?: readonly unknown[]
-  /** For a task's `done` or `failed` command, the result or error that the task passed to it. */
+  /**
+   * If the failed timer ran a task's `done` or `failed` command, the result or error that the task
+   * passed to that command.
+   */
   readonly result?: unknown
 }
 
@@ -57,10 +63,10 @@ export function withKeptWork(machine: ProgramMachine, row: TimerRow): TimerRow {
 
 /**
  * Yields a row for each timer, task and failure. If records must first be read from disk, it yields
- * a promise, which the caller must await before it continues.
+ * a promise. The caller must await that promise before it asks for the next row.
  *
- * @param state - the state that the caller is interested in. Rows in other states may be omitted.
- *   With `failed` or `running`, this avoids reading records from disk.
+ * @param state - the row state that the caller is interested in. Rows in other states may be
+ *   omitted. Passing `failed` or `running` avoids reading records from disk.
  */
 export function* timerRows(
   machine: ProgramMachine,

@@ -16,8 +16,8 @@ interface Slot extends TimerId {
 }
 
 /**
- * A binary min-heap of timers, ordered by due time. Call `remove` before changing or deleting a
- * stored timer, and `add` after changing it.
+ * A binary min-heap of timers, ordered by due time. Before you change or delete a timer in the
+ * replicated state, call `remove`. After you change a timer, call `add`.
  */
 export class TimerQueue {
   readonly #heap: Slot[] = []
