@@ -5,6 +5,7 @@ import { main } from '../scripts/setup.mjs'
 import { browserProblems } from './.vitepress/checks/browser.mjs'
 import { deadLinks, wrongSymbolLinks } from './.vitepress/checks/links.mjs'
 import { referenceProblems } from './.vitepress/checks/reference.mjs'
+import { withBase } from './.vitepress/site/base.mjs'
 import { fileOf, serveSite, sitePath } from './.vitepress/site/server.mjs'
 
 /** The browser loads and parses the whole index when the search opens. */
@@ -20,6 +21,16 @@ function indexProblems() {
     : []
 }
 
+/**
+ * The example app links to the manual without the site's path.
+ * @param {string} origin
+ */
+async function rootProblems(origin) {
+  const { url, status } = await fetch(`${origin}/api/`, { method: 'HEAD' })
+  const expected = origin + withBase('/api/')
+  return status === 200 && url === expected ? [] : [`/api/ must lead to ${expected}, got ${url}`]
+}
+
 await main(async () => {
   // The second server finds its port taken, and must choose another.
   const first = await serveSite(0)
@@ -29,8 +40,10 @@ await main(async () => {
   server.unref()
   const problems = [
     ...['/../config.ts', '/%2e%2e/config.ts', '/%']
+      .map(withBase)
       .filter(fileOf)
       .map((path) => `${path} must not be served`),
+    ...(await rootProblems(origin)),
     ...deadLinks(),
     ...wrongSymbolLinks(),
     ...referenceProblems(),

@@ -1,6 +1,7 @@
 // One site for the manual, the packages and the API reference (ADR 91).
 import { defineConfig, type MarkdownRenderer } from 'vitepress'
 import { readCatalog } from './api/catalog.mjs'
+import { base, withBase } from './site/base.mjs'
 import { nav, sidebars } from './site/navigation.js'
 import { writeRedirects } from './site/redirects.mjs'
 import { searchOptions } from './site/search.js'
@@ -15,6 +16,16 @@ function packageLinks(markdown: MarkdownRenderer): void {
     state.src = state.src
       .replaceAll(/\.\.\/(packages\/[\w-]+)\/README\.md/g, '$1.md')
       .replaceAll('../CHANGELOG.md', 'changelog.md')
+  })
+}
+
+/** VitePress adds the site's path to Markdown links only, and the generated pages also have HTML links. */
+function htmlLinks(markdown: MarkdownRenderer): void {
+  markdown.core.ruler.push('html-links', ({ tokens }) => {
+    for (const token of tokens.flatMap((block) => block.children ?? [block])) {
+      if (token.type.startsWith('html_'))
+        token.content = token.content.replaceAll(/ href="\/(?!\/)/g, ` href="${base}`)
+    }
   })
 }
 
@@ -41,9 +52,10 @@ function highlightOnce({ options }: MarkdownRenderer): void {
 }
 
 export default defineConfig({
+  base,
   title: 'Quorate',
   description: 'Consensus and partitioning for TypeScript, in parts that can be swapped',
-  head: [['link', { rel: 'icon', href: '/logo.svg' }]],
+  head: [['link', { rel: 'icon', href: withBase('/logo.svg') }]],
   // Like the console and the lab, the site follows the system's colour scheme.
   appearance: 'force-auto',
   cleanUrls: true,
@@ -68,6 +80,7 @@ export default defineConfig({
     config(markdown) {
       highlightOnce(markdown)
       packageLinks(markdown)
+      htmlLinks(markdown)
       symbolLinks(markdown, symbolResolver(catalog.symbols))
       staticReference(markdown)
     },

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { withBase } from '../../docs/.vitepress/site/base.mjs'
 import { redirects, writeRedirects } from '../../docs/.vitepress/site/redirects.mjs'
 
 const site = mkdtempSync(join(tmpdir(), 'quorate-redirects-'))
@@ -34,7 +35,7 @@ it.each([
   ['/extend/test-a-store', '/custom-stores/testing'],
   ['/operate/records', '/custom-stores/records'],
 ])('%s redirects to %s', (from, to) => {
-  expect(follow(from)).toBe(to)
+  expect(follow(from)).toBe(withBase(to))
 })
 
 it('every redirect leads to a page, and overwrites no page', () => {

@@ -2,7 +2,9 @@
 import { spawnSync } from 'node:child_process'
 import { chromium } from 'playwright-core'
 import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
+import { base, withBase } from '../site/base.mjs'
 import { wideCodeBlocks } from './code-width.mjs'
+import { followRedirects, visitLab } from './lab-and-redirects.mjs'
 import { firstHits, searches } from './searches.mjs'
 
 /** @import { Page } from 'playwright-core' */
@@ -40,9 +42,9 @@ export async function browserProblems(origin) {
     page.on('console', (message) => {
       if (message.type() === 'error') problems.push(`${page.url()}: ${message.text()}`)
     })
-    // The site must work offline. A blocked request appears as a console error.
+    // The site must work offline, and request nothing outside its path. A blocked request appears as a console error.
     await page.route(
-      (url) => url.origin !== origin,
+      (url) => !url.href.startsWith(origin + base),
       (route) => route.abort(),
     )
     for (const path of mainPages) {
@@ -50,9 +52,11 @@ export async function browserProblems(origin) {
       const width = Number(await page.evaluate('document.documentElement.scrollWidth'))
       if (width > 390) problems.push(`${path} is ${width} px wide on a screen of 390 px`)
     }
+    await visitLab(page)
+    await followRedirects(page)
     await followContractLinks(page)
     await open(page, '/get-started/embed-a-store')
-    await page.locator('a.symbol[href="/api/quorate/openStore"]').first().click()
+    await page.locator(`a.symbol[href="${base}api/quorate/openStore"]`).first().click()
     await page.locator('.api h1 + p + .language-ts').waitFor()
     await page.locator('#local-search button').click()
     for (const [query, expected] of Object.entries(searches)) {
@@ -68,7 +72,7 @@ export async function browserProblems(origin) {
       if (!shown.join().includes(summary))
         problems.push(`the first result for "${query}" must have a description with "${summary}"`)
     }
-    problems.push(...(await wideCodeBlocks(browser, origin)))
+    problems.push(...(await wideCodeBlocks(browser, origin + base)))
   } finally {
     await browser.close()
   }
@@ -82,7 +86,7 @@ export async function browserProblems(origin) {
 async function followContractLinks(page) {
   await open(page, '/api/')
   await page.locator('.api-contracts a', { hasText: 'LogStorage' }).click()
-  await page.locator('.api-related a[href="/extend/storage"]').click()
+  await page.locator(`.api-related a[href="${base}extend/storage"]`).click()
   await page.locator('.language-ts', { hasText: 'storageConformance(' }).first().waitFor()
 }
 
@@ -92,11 +96,12 @@ async function followContractLinks(page) {
  * @param {string} path
  */
 async function open(page, path) {
-  await page.goto(path)
+  await page.goto(withBase(path))
   await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined')
 }
 
 /**
+ * The addresses of the first three search results, from the site's root. An address outside the site is `undefined`.
  * @param {Page} page with the search dialog open
  * @param {string} query
  */
@@ -106,5 +111,7 @@ async function firstResults(page, query) {
   await results.first().waitFor({ state: 'detached' })
   await page.fill('#localsearch-input', query)
   await results.first().waitFor()
-  return Promise.all((await results.all()).slice(0, 3).map((one) => one.getAttribute('href')))
+  const first = (await results.all()).slice(0, 3)
+  const urls = await Promise.all(first.map((one) => one.getAttribute('href')))
+  return urls.map((url) => (url?.startsWith(base) ? url.slice(base.length - 1) : undefined))
 }

@@ -11,16 +11,16 @@ const SCROLL_BAR_PX = 15
  * One problem for each code block that is cut off. Loading every page would be slow, so the pages
  * are laid out one after another in one document, without their prose and menus.
  * @param {import('playwright-core').Browser} browser
- * @param {string} origin
+ * @param {string} home the URL of the home page
  */
-export async function wideCodeBlocks(browser, origin) {
+export async function wideCodeBlocks(browser, home) {
   const pages = readdirSync(sitePath, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.html') && !/^(?:api|lab)\b/.test(file))
     .map((file) => ({ file, html: readFileSync(join(sitePath, file), 'utf8') }))
     .filter(({ html }) => html.includes('<pre'))
   const viewport = { width: SCREEN_PX, height: 800 }
   const page = await browser.newPage({ viewport, javaScriptEnabled: false })
-  await page.goto(origin)
+  await page.goto(home)
   /** @type {{ file: string, code: string }[]} */
   const blocks = await page.evaluate(`${JSON.stringify(pages)}.flatMap(({ file, html }) => {
     const { body } = new DOMParser().parseFromString(html, 'text/html')

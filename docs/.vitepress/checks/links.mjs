@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCatalog } from '../api/catalog.mjs'
+import { base, withBase } from '../site/base.mjs'
 import { fileOf, sitePath } from '../site/server.mjs'
 import { symbolResolver } from '../site/symbol-links.mjs'
 
@@ -35,10 +36,10 @@ export function deadLinks() {
     const html = readFileSync(join(sitePath, page), 'utf8')
     anchors.set(join(sitePath, page), new Set(html.match(/(?<= id=")[^"]+/g)))
     for (const target of html.match(/(?<= (?:href|src)=")[^"]+/g) ?? [])
-      referrers.set(new URL(target, `${origin}/${page}`).href, page)
+      referrers.set(new URL(target, origin + base + page).href, page)
   }
   for (const { url } of readCatalog().symbols.flatMap(({ members }) => members))
-    referrers.set(origin + url, 'search')
+    referrers.set(origin + withBase(url), 'search')
   return [...referrers].flatMap(([target, page]) => {
     if (!target.startsWith(origin)) return []
     const { pathname, hash } = new URL(target)

@@ -1,6 +1,7 @@
 // Keeps the old addresses of moved pages working. Each gets a static page, so no server needs rules.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { withBase } from './base.mjs'
 
 /**
  * The new address of each moved page, and of those of its sections that went elsewhere.
@@ -60,7 +61,11 @@ export const redirects = {
  * @param {string} siteDirectory
  */
 export function writeRedirects(siteDirectory) {
-  for (const [from, { to, sections = {} }] of Object.entries(redirects)) {
+  for (const [from, moved] of Object.entries(redirects)) {
+    const to = withBase(moved.to)
+    const sections = Object.fromEntries(
+      Object.entries(moved.sections ?? {}).map(([anchor, page]) => [anchor, withBase(page)]),
+    )
     const file = join(siteDirectory, `${from}.html`)
     const html = `<!doctype html>
 <html lang="en">

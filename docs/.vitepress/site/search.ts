@@ -3,6 +3,7 @@
 // `description` and `keywords` of its front matter.
 import type { DefaultTheme } from 'vitepress'
 import type { ApiSymbol, Entry } from '../api/catalog.mjs'
+import { base } from './base.mjs'
 import { termsOf } from './search-terms.js'
 
 interface Section {
@@ -31,8 +32,9 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
     // Only the build calls this. The front matter counts for a page's first section alone, so that
     // the sections of one page do not fill the results.
     extractField(section: Indexed, field: string): string {
-      const frontMatter = frontMatters.get(section.id.replace(/#.*/, ''))
-      if (field === 'summary') return summaryOf(section, frontMatter) as string
+      const id = section.id.slice(base.length - 1)
+      const frontMatter = frontMatters.get(id.replace(/#.*/, ''))
+      if (field === 'summary') return summaryOf({ ...section, id }, frontMatter) as string
       const page = section.titles.length === 0 ? frontMatter : undefined
       return (section[field] ?? page?.[field] ?? '') as string
     },
@@ -64,7 +66,7 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
           return index > 1 && term.startsWith('=') ? 3 : 1
         },
         prefix: (term) => !term.startsWith('^'),
-        boostDocument: weightOf,
+        boostDocument: withoutBase(weightOf),
         // With one letter changed, a short word is usually another word: "lock" and "look".
         fuzzy: (term) => term.length > 4 && !/^[=^]/.test(term) && 0.2,
       },
@@ -95,6 +97,14 @@ function sectionsOf(symbol: ApiSymbol): Section[] {
       url.startsWith(`${symbol.url}#`) && (!isInherited || symbol.entryPoint === 'quorate'),
   )
   return [section(symbol), ...members.map((member) => section(member, symbol.name))]
+}
+
+/** The ID of a section begins with the site's path. VitePress sends `toString()` of the result to the browser. */
+function withoutBase(weigh: typeof weightOf): typeof weightOf {
+  const start = base.length - 1
+  const wrapped: typeof weightOf = (id, ...rest) => weigh(id.slice(start), ...rest)
+  wrapped.toString = () => `(id, ...rest) => (${weigh.toString()})(id.slice(${start}), ...rest)`
+  return wrapped
 }
 
 /** The browser receives this function as text, so the function must use nothing outside itself. */

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { base, withBase } from './base.mjs'
 
 /** The directory of the built site, with a trailing separator. */
 export const sitePath = fileURLToPath(new URL('../dist/', import.meta.url))
@@ -26,8 +27,10 @@ const contentTypes = {
  * @param {string} pathname
  */
 export function fileOf(pathname) {
+  if (!pathname.startsWith(base)) return undefined
   try {
-    const path = join(sitePath, decodeURIComponent(pathname).replace(/\/$/, '/index'))
+    const page = decodeURIComponent(pathname.slice(base.length - 1))
+    const path = join(sitePath, page.replace(/\/$/, '/index'))
     if (!path.startsWith(sitePath)) return undefined
     return [`${path}.html`, path].find((file) =>
       statSync(file, { throwIfNoEntry: false })?.isFile(),
@@ -43,12 +46,14 @@ export function fileOf(pathname) {
  * @param {number} port
  */
 export async function serveSite(port) {
-  if (fileOf('/') === undefined) throw new Error('the site is not built; run `npm run docs`')
+  if (fileOf(base) === undefined) throw new Error('the site is not built; run `npm run docs`')
   const server = createServer((request, response) => {
     const [pathname = '/'] = (request.url ?? '/').split('?')
     const found = fileOf(pathname)
-    if (found === undefined && /^(?:\/[\w-]+)+$/.test(pathname) && fileOf(`${pathname}/`)) {
-      response.writeHead(302, { location: `${pathname}/` }).end()
+    // Readers may omit the trailing slash of a folder, or the site's path.
+    const location = [`${pathname}/`, withBase(pathname), withBase(`${pathname}/`)].find(fileOf)
+    if (found === undefined && location !== undefined && /^(?:\/[\w.-]+)*\/?$/.test(pathname)) {
+      response.writeHead(302, { location }).end()
       return
     }
     const file = found ?? join(sitePath, '404.html')
