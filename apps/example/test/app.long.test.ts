@@ -133,6 +133,12 @@ it('compose.ts has at most 40 lines', () => {
   expect(source.trimEnd().split('\n').length).toBeLessThanOrEqual(40)
 })
 
+it('counts no replica as moved before the first action', async () => {
+  await expectSpread()
+  const { shards, votersBefore } = await picture()
+  expect(votersBefore).toEqual(shards.map(({ voters }) => voters))
+})
+
 it('serves probes, metrics and quorate status, and refuses changes by the command', async () => {
   expect((await fetch(`${app.origin}/hosts/a/livez`)).status).toBe(200)
   expect(await (await fetch(`${app.origin}/hosts/b/metrics`)).text()).toContain('quorate_ready')
@@ -297,7 +303,7 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
     await page.locator('.ring').getByText(`${shards} shards`, { exact: true }).waitFor()
     expect(await page.locator('.ring .shard').count()).toBe(shards)
     await page.evaluate(() => scrollTo(0, 0))
-    await expectInView(page, '.things button', '.ring', '.grid td', '.uplot')
+    await expectInView(page, '.things .card button', '.ring', '.grid td', '.uplot')
     await page.setViewportSize(PHONE)
     await expectInView(page, '.things button', '.messages p', '.ring', '.grid thead th')
     await page.setViewportSize(LAPTOP)
@@ -308,6 +314,13 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
     await expectNoLoss()
   }
   expect(await page.locator('#writer').textContent()).toMatch(/^[1-9]\d+ succeeded, 0 failed$/)
+
+  await page.setViewportSize(PHONE)
+  await page.getByRole('button', { name: 'Help' }).click()
+  expect(await page.locator('.things p:visible').count()).toBe(5)
+  await page.getByRole('button', { name: 'Hide help' }).click()
+  expect(await page.locator('.things p:visible').count()).toBe(0)
+  await page.setViewportSize(LAPTOP)
 
   writeFileSync(noDriver, '')
   await page.getByText('SQLite has no driver').waitFor()

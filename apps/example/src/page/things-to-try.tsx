@@ -1,5 +1,6 @@
 // The five things to try, each with its controls and what to watch.
 import type { ComponentChildren, JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import type { Picture } from '../picture.ts'
 import { ALGORITHMS, SHARDS } from '../setup.ts'
 import type { Act } from './view.ts'
@@ -8,6 +9,7 @@ const NO_DRIVER = 'SQLite has no driver: run npm run setup:sqlite.'
 
 export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): JSX.Element {
   const { choice, storages, hosts } = picture
+  const [isExplained, explain] = useState(false)
   const down = hosts.find(({ state }) => state === 'down')?.id
   const victim = down ?? hosts[0]!.id
   const last = down ?? hosts.at(-1)!.id
@@ -26,7 +28,7 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
   )
 
   return (
-    <ol class="things">
+    <ol class={isExplained ? 'things explained' : 'things'}>
       <Thing
         title="Swap the algorithm"
         watch="Each shard changes after one election, and no data is copied."
@@ -65,6 +67,11 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
         <button onClick={() => act(`/remove/${last}`)}>Remove {last}</button>
       </Thing>
       <Resharding picture={picture} act={act} hostObstacle={swapObstacle} />
+      <li class="on-phones help">
+        <button aria-expanded={isExplained} onClick={() => explain(!isExplained)}>
+          {isExplained ? 'Hide help' : 'Help'}
+        </button>
+      </li>
     </ol>
   )
 }
