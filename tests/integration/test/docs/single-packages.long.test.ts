@@ -1,11 +1,12 @@
 // The documented programs that need several processes or a browser, run as their pages say.
-import { spawn, spawnSync } from 'node:child_process'
+import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { build } from 'esbuild'
 import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished } from 'vitest'
@@ -34,23 +35,26 @@ async function bundle(contents: string, platform: 'node' | 'browser'): Promise<s
   return outputFiles[0]!.text
 }
 
-/** A reader's directory, and free ports in place of 7001 to 7004 and 8001 to 8004. */
+/** A reader's directory, and free ports in place of 7001 to 7005 and 8001 to 8005. */
 async function newProject() {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-guide-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
-  return { cwd, ports: await freePorts(8) }
+  return { cwd, ports: await freePorts(10) }
 }
+
+type Project = Awaited<ReturnType<typeof newProject>>
+type Hosts = Awaited<ReturnType<typeof startAll>>
 
 /** Runs a program once per ID. */
 async function startAll(
   code: string,
   ids: readonly string[],
   env = process.env,
-  project?: Awaited<ReturnType<typeof newProject>>,
+  project?: Project,
 ) {
   const { cwd, ports } = project ?? (await newProject())
   const local = (text: string) =>
-    text.replaceAll(/([78])00([1-4])/g, (_, row, n) => String(ports[(row - 7) * 4 + (n - 1)]))
+    text.replaceAll(/([78])00([1-5])/g, (_, row, n) => String(ports[(row - 7) * 5 + (n - 1)]))
   const banner = "const require = process.getBuiltinModule('module').createRequire(import.meta.url)"
   writeFileSync(join(cwd, 'main.mjs'), `${banner}\n${await bundle(local(code), 'node')}`)
   const hosts = ids.map((id) => {
@@ -68,7 +72,7 @@ async function startAll(
 }
 
 /** Kills the first leader, and returns the other hosts once one of them has led. */
-async function expectFailover(hosts: Awaited<ReturnType<typeof startAll>>) {
+async function expectFailover(hosts: Hosts) {
   await expect.poll(() => hosts.map(({ output }) => output).join(), PATIENT).toContain(' leads')
   hosts.find(({ output }) => output.includes(' leads'))!.child.kill('SIGKILL')
   const others = hosts.filter(({ child }) => !child.killed)
@@ -101,9 +105,9 @@ it('the election guide replaces a killed leader, and replicates the configuratio
   for (const host of hosts) await expect.poll(() => host.output, PATIENT).toContain('theme: dark')
 })
 
-it('the sharded store guide grows by a host and repairs a lost host, and the operations guide continues on its data', async () => {
+/** Follows "Build a sharded store", which leaves five apples on the stopped hosts 7002 to 7004. */
+async function buildShardedStore(project: Project): Promise<void> {
   const [code] = blocksOf('docs/extend/build-a-sharded-store.md', 'ts')
-  const project = await newProject()
   const hosts = await startAll(code!, ['7001', '7002', '7003', '7004'], process.env, project)
   const [first, second, third, fourth] = hosts
   /** Types a line, and returns what the host prints for it. */
@@ -130,22 +134,104 @@ it('the sharded store guide grows by a host and repairs a lost host, and the ope
   await expect.poll(replicas, { ...PATIENT, interval: 500 }).toEqual([8, 8, 8])
   expect(await type(second, `remove ${first!.id}`)).toBe('done')
 
-  for (const { child } of hosts) child.kill('SIGINT')
+  await stopAll(hosts, 'SIGINT')
+}
+
+async function stopAll(hosts: Hosts, signal: NodeJS.Signals): Promise<void> {
+  for (const { child } of hosts) child.kill(signal)
   await Promise.all(hosts.map(({ closed }) => closed))
-  const [next] = blocksOf('docs/extend/operate-a-composed-store.md', 'ts')
-  const ids = ['7002 8002', '7003 8003', '7004 8004']
-  const operated = await startAll(next!, ids, WITH_SECRETS, project)
-  const urls = operated.map(({ id }) => `http://127.0.0.1:${id.split(' ')[1]}`)
-  for (const url of urls)
-    await expect.poll(async () => (await fetch(`${url}/readyz?strict`)).status, PATIENT).toBe(200)
-  expect(await (await fetch(`${urls[0]}/apples`)).text()).toBe('6')
-})
+}
+
+function httpAddress({ id }: Hosts[number]): string {
+  return `127.0.0.1:${id.split(' ')[1]}`
+}
+
+async function untilReady(hosts: Hosts): Promise<void> {
+  for (const host of hosts) {
+    const status = async () => (await fetch(`http://${httpAddress(host)}/readyz?strict`)).status
+    await expect.poll(status, PATIENT).toBe(200)
+  }
+}
+
+it(
+  'both guides to a composed store, and the steps that they link, work on the same directories',
+  { timeout: 300_000 },
+  async () => {
+    const project = await newProject()
+    await buildShardedStore(project)
+
+    const code = blocksOf('docs/extend/operate-a-composed-store.md', 'ts')[0]!
+    const ids = ['7002 8002', '7003 8003', '7004 8004']
+    const hosts = await startAll(code, ids, WITH_SECRETS, project)
+    const address = httpAddress(hosts[0]!)
+    const addApple = async () => (await fetch(`http://${address}/apples`)).text()
+    async function quorate(line: string): Promise<string> {
+      const args = [CLI, ...line.split(' '), '--connect', `ws://${address}/stores`]
+      return (await promisify(execFile)(process.execPath, args, { env: WITH_SECRETS })).stdout
+    }
+    await untilReady(hosts)
+    expect(await addApple()).toBe('6')
+
+    const added = await startAll(code, ['7005 8005'], WITH_SECRETS, project)
+    const [addedId] = added[0]!.id.split(' ')
+    await expect
+      .poll(async () => (await fetch(`http://${httpAddress(added[0]!)}/livez`)).status, PATIENT)
+      .toBe(200)
+    await quorate(`members add ${addedId} --address ws://127.0.0.1:${addedId}`)
+    expect(await quorate('members')).toContain(addedId)
+    await quorate(`drain ${addedId} --wait`)
+    await quorate(`members leave ${addedId}`)
+    await stopAll(added, 'SIGTERM')
+
+    expect(await quorate('reshard 16 --store inventory --wait')).toContain('16 shards')
+    expect(await addApple()).toBe('7')
+
+    // "Change the consensus algorithm" and "Schedule backups" each need a rolling restart.
+    const extended = `import { rename, writeFile } from 'node:fs/promises'
+      import { paxos } from '@quorate/paxos'
+      import { switchable } from '@quorate/runtime'
+      async function write(stream: AsyncIterable<Uint8Array>) {
+        await writeFile('partial', stream, { flush: true })
+        await rename('partial', 'store.backup')
+      }
+      ${code}`
+      .replace('consensus = raft()', 'consensus = switchable(raft(), paxos())')
+      .replace('operate({', 'operate({ backup: { everyMs: 1_000, write },')
+    for (const [at, id] of ids.entries()) {
+      await stopAll([hosts[at]!], 'SIGTERM')
+      hosts.splice(at, 1, ...(await startAll(extended, [id], WITH_SECRETS, project)))
+      await untilReady(hosts)
+    }
+    expect(await quorate('consensus paxos --wait')).toContain('paxos')
+    await quorate('verify')
+    expect(await quorate('stores get inventory apples')).toMatch(/"stock": ?7/)
+    await expect.poll(() => readdirSync(project.cwd), PATIENT).toContain('store.backup')
+    await stopAll(hosts, 'SIGTERM')
+
+    // "Grow into openStore".
+    const [grown] = await startAll(
+      `import { createReadStream } from 'node:fs'
+      import { hashRing } from '@quorate/ring'
+      import { defineStore, openStore } from 'quorate'
+      ${/^const inventory = [^]*?^\}\)$/m.exec(code)![0]}
+      const store = await openStore({ data: './grown', stores: [inventory] })
+      await store.kv.restore(() => createReadStream('store.backup'))
+      console.log('stock', String(await store.use(inventory).key('apples').stock()))
+      await store.close()`,
+      ['a'],
+      process.env,
+      project,
+    )
+    await grown!.closed
+    expect(grown!.output).toContain('stock 7')
+  },
+)
 
 it('the operations guide serves probes, metrics and the command line, and stops on SIGTERM', async () => {
   const [code] = blocksOf('docs/extend/operate-a-composed-store.md', 'ts')
   const env = WITH_SECRETS
   const [first, ...others] = await startAll(code!, ['7001 8001', '7002 8002', '7003 8003'], env)
-  const address = `127.0.0.1:${first!.id.split(' ')[1]}`
+  const address = httpAddress(first!)
   const get = (path: string) => fetch(`http://${address}${path}`)
   const text = async (path: string) => (await get(path)).text()
   const status = (token: string) =>

@@ -38,6 +38,8 @@ import { notesOf } from './notes.mjs'
 
 const MIB = 1_048_576
 const LONG = { timeout: 600_000 }
+/** CI kills a conversion at every third step, and the soak run at each. */
+const KILL_STRIDE = process.env.SIM_SAMPLE === '1' ? 3 : 1
 const notes = notesOf(current)
 const KEYS = Array.from({ length: 20 }, (_, at) => `key ${at}`).sort()
 
@@ -160,7 +162,7 @@ describe('conversions', () => {
       const original = await filled(from)
       const program = fileURLToPath(new URL('killed-conversion.mjs', import.meta.url))
       let step = 0
-      for (let isKilled = true; isKilled; step++) {
+      for (let isKilled = true; isKilled; step += KILL_STRIDE) {
         const [killed, copy] = [temporaryDirectory(), temporaryDirectory()]
         cpSync(original.path, killed.path, { recursive: true })
         const error = await new Promise<{ signal?: unknown } | null>((resolve) => {

@@ -13,6 +13,7 @@ import {
   V0_4_0,
   V0_5_0,
   V0_6_0,
+  V0_7_0,
 } from '../../../../scripts/release/releases.mjs'
 import { sampledCases } from '../simulation/sample.ts'
 import { CLI, processCluster } from '../support/processes.ts'
@@ -36,7 +37,7 @@ async function fill(kv: KvClient): Promise<unknown> {
 
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('clients of two releases', () => {
-  it.each(sampledCases([V0_6_0, V0_3_0, V0_2_0, V0_1_0, V0_5_0, V0_4_0], 4))(
+  it.each(sampledCases([V0_7_0, V0_3_0, V0_2_0, V0_1_0, V0_6_0, V0_5_0, V0_4_0], 4))(
     'use topics throughout an upgrade from %s',
     async (commit) => {
       const release = await buildRelease(commit)
@@ -91,7 +92,7 @@ describe.skipIf(!hasReleases())('clients of two releases', () => {
     await cluster.stop('a')
     cli = CLI
     await cluster.start('a')
-    for (const commit of [V0_6_0, V0_5_0, V0_4_0, V0_3_0, V0_2_0, V0_1_0]) {
+    for (const commit of [V0_7_0, V0_6_0, V0_5_0, V0_4_0, V0_3_0, V0_2_0, V0_1_0]) {
       const old = (await import((await buildRelease(commit)).client)) as { connect: typeof connect }
       const kv = await old.connect({ addresses: cluster.addresses, dialer: webSocketDialer() })
       expect(isQuotaExceeded(await fill(kv))).toBe(true)

@@ -16,6 +16,7 @@ import {
   V0_4_0,
   V0_5_0,
   V0_6_0,
+  V0_7_0,
 } from '../../../../scripts/release/releases.mjs'
 import { sampledCases } from '../simulation/sample.ts'
 import { freePorts } from '../support/processes.ts'
@@ -67,7 +68,9 @@ async function openHost(
 }
 
 // Needs git history and a SQLite driver.
-test.skipIf(!hasReleases() || !hasSqlite).each(sampledCases([V0_6_0, V0_3_0, V0_5_0, V0_4_0], 2))(
+test
+  .skipIf(!hasReleases() || !hasSqlite)
+  .each(sampledCases([V0_7_0, V0_3_0, V0_6_0, V0_5_0, V0_4_0], 2))(
   'hosts of %s on SQLite keep tuple keys, custom stores, timers and groups',
   async (commit) => {
     const released = (await import((await buildRelease(commit)).library)) as typeof current

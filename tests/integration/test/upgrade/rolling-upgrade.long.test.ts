@@ -13,6 +13,7 @@ import {
   V0_4_0,
   V0_5_0,
   V0_6_0,
+  V0_7_0,
 } from '../../../../scripts/release/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
@@ -29,15 +30,16 @@ const PAUSE_MS = 60
 const ACCOUNTS = Array.from({ length: 8 }, (_, at) => `account/${at}`)
 /** CI upgrades from each release with one algorithm. The latest release also has the other one, with kills. */
 const IN_CI = [
-  `paxos ${V0_6_0}`,
-  `raft ${V0_5_0}`,
+  `paxos ${V0_7_0}`,
+  `raft ${V0_6_0}`,
+  `paxos ${V0_5_0}`,
   `raft ${V0_4_0}`,
   `paxos ${V0_3_0}`,
   `raft ${V0_2_0}`,
   `paxos ${V0_1_0}`,
 ]
 const ALL = RELEASES.flatMap((commit) => [`raft ${commit}`, `paxos ${commit}`])
-const WITH_KILLS = [V0_6_0, V0_5_0].flatMap(
+const WITH_KILLS = [V0_7_0, V0_6_0, V0_5_0].flatMap(
   (commit) =>
     [
       ['raft', commit],
