@@ -4,7 +4,7 @@ import type { CallOptions, GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { storeReplicas } from '../hosts/store-groups.ts'
 import type { BackupJob } from './job.ts'
-import { fromJson, toJson } from './section-protocol.ts'
+import { fromJson, toJson } from '../protocol/sections.ts'
 import { backupSections } from './section.ts'
 
 const NAMES_MAX = 10

@@ -3,8 +3,8 @@ import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
 import type { Discarded } from './api.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
-import { STATUS, fromJson, toJson } from './section-protocol.ts'
-import type { SectionRequest } from './section-protocol.ts'
+import { STATUS, fromJson, toJson } from '../protocol/sections.ts'
+import type { SectionRequest } from '../protocol/sections.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
 
 const CLOSE_TIMEOUT_MS = 1_000

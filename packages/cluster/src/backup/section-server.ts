@@ -3,8 +3,8 @@ import { QuorateError, abortError, encodeUtf8, fairPool, isQuorateError } from '
 import type { FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
-import { STATUS, fromJson, response, toJson } from './section-protocol.ts'
-import type { SectionRequest } from './section-protocol.ts'
+import { STATUS, fromJson, response, toJson } from '../protocol/sections.ts'
+import type { SectionRequest } from '../protocol/sections.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
 
 const STREAMS_MAX = 16

@@ -1,6 +1,6 @@
 // Decodes and validates the administrative requests that this package answers.
 import { QuorateError, isId } from '@quorate/core'
-import type { SectionRequest } from '../backup/section-protocol.ts'
+import type { SectionRequest } from './sections.ts'
 import { THE_MAP, decodeWithData } from './admin.ts'
 import type { PlacementRequest, SetRequest } from './admin.ts'
 import { field, passesChecks } from './field-checks.ts'

@@ -7,7 +7,7 @@ import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/cor
 import { inMemory } from '@quorate/runtime/internal'
 import type { ProgramMachine, Restorable, StagedPages } from '@quorate/runtime/internal'
 import { PAGE_BYTES, pagesOf, recordsOf } from '../backup/records.ts'
-import { fromJson, toJson } from '../backup/section-protocol.ts'
+import { fromJson, toJson } from '../protocol/sections.ts'
 import { decodeWithData } from '../protocol/admin.ts'
 import { TAGS } from './tags.ts'
 

@@ -14,7 +14,7 @@ import {
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
-import { fromJson, toJson } from '../backup/section-protocol.ts'
+import { fromJson, toJson } from '../protocol/sections.ts'
 import { logWindowBytes } from '../hosts/memory-limits.ts'
 import { shardNumber } from '../map/shards.ts'
 import { VERSION } from '../version.ts'

@@ -1,7 +1,7 @@
 // Backup and restore of a custom store in a cluster without keys, with a failing host and an interrupted restore.
 import { commandMachine } from '@quorate/runtime'
 import { expect, test } from 'vitest'
-import { fromJson } from '../../src/backup/section-protocol.ts'
+import { fromJson } from '../../src/protocol/sections.ts'
 import { encodeWithData } from '../../src/protocol/admin.ts'
 import { backupSections, shardedStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'

@@ -1,30 +1,12 @@
 // The wire format of administrative requests. They are rare and should be readable, so they are JSON.
 import { decodeRequest, encodeRequest } from '@quorate/cluster/internal'
 import type { PlacementRequest } from '@quorate/cluster/internal'
-import type { ShardId } from '@quorate/core'
-import type { UserRequest } from '../users/requests.ts'
-import type { BackupRequest, FenceRequest } from './backup.ts'
-import type { CaptureRequest } from './capture.ts'
-import type { CompareRequest, DigestRequest } from './compare.ts'
 import type { ShardMapChange } from './map-changes.ts'
-import type { FeedRequest } from './range-feed.ts'
 import { isStoreRequest } from './request-checks.ts'
+import type { StoreRequest } from './request-checks.ts'
 
 /** An administrative request, for the host that can carry it out. */
 export type AdminRequest = PlacementRequest<ShardMapChange> | StoreRequest
-
-/** A request that the store adds to those of the cluster. */
-export type StoreRequest =
-  | BackupRequest
-  | FenceRequest
-  | CaptureRequest
-  | CompareRequest
-  | DigestRequest
-  | FeedRequest
-  | UserRequest
-  /** To a shard's leader. */
-  | { readonly op: 'asked'; readonly shard: ShardId }
-  | { readonly op: 'fence'; readonly shard: ShardId; readonly epoch: number }
 
 export { encodeAnswerJson } from '@quorate/cluster/internal'
 

@@ -1,11 +1,27 @@
-// The checks of all administrative requests that this package adds to those of the cluster.
+// The administrative requests that this package adds to those of the cluster, and their checks.
 import { SECTION_CHECKS, field, isRangeJson, passesChecks } from '@quorate/cluster/internal'
 import type { RequestChecks } from '@quorate/cluster/internal'
 import { isId } from '@quorate/core'
+import type { ShardId } from '@quorate/core'
 import type { UserRequest } from '../users/requests.ts'
 import { isNamedUser, isUserChange } from '../users/users.ts'
-import type { StoreRequest } from './admin.ts'
-import type { BackupRequest } from './backup.ts'
+import type { BackupRequest, FenceRequest } from './backup.ts'
+import type { CaptureRequest } from './capture.ts'
+import type { CompareRequest, DigestRequest } from './compare.ts'
+import type { FeedRequest } from './range-feed.ts'
+
+/** A request that the store adds to those of the cluster. */
+export type StoreRequest =
+  | BackupRequest
+  | FenceRequest
+  | CaptureRequest
+  | CompareRequest
+  | DigestRequest
+  | FeedRequest
+  | UserRequest
+  /** To a shard's leader. */
+  | { readonly op: 'asked'; readonly shard: ShardId }
+  | { readonly op: 'fence'; readonly shard: ShardId; readonly epoch: number }
 
 const BACKUP_CHECKS: RequestChecks<BackupRequest> = {
   inventory: {},

@@ -2,7 +2,7 @@
 // merging the pages.
 import type { CallOptions } from '@quorate/core'
 import { checkTimeout } from '@quorate/core/internal'
-import { fromJson, toJson } from '../../backup/section-protocol.ts'
+import { fromJson, toJson } from '../../protocol/sections.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import { callBudgetOf } from '../remote/call-budget.ts'
 import { TAGS, tagged } from '../tags.ts'

@@ -3,7 +3,7 @@
 import { defaultLimits } from '@quorate/core'
 import type { Clock, ShardId } from '@quorate/core'
 import { linesOf, messageOf } from '@quorate/runtime/internal'
-import { toJson } from '../../backup/section-protocol.ts'
+import { toJson } from '../../protocol/sections.ts'
 import type { AdminLink } from '../admin-link.ts'
 import { protocolOf } from '../form-protocol.ts'
 import type { KeyRange } from '../keys/key-range.ts'
