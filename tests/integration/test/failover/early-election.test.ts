@@ -384,6 +384,19 @@ describe.each<{ name: string; algorithm: Algorithm }>([
     },
   )
 
+  test('a predecessor that is also paused steps down half an election timeout after the pause, and serves no read', () => {
+    const group = new Group(algorithm)
+    group.refuse(['b', 'c'])
+    group.live(800)
+    const paused = group.replica('a')
+    const resumedAt = (paused.now += 700)
+    group.step('a', { type: 'tick' })
+    expect(group.status('a').role).toBe('leader')
+    expect(group.readsAtOnce('a', 'lease')).toBe(false)
+    while (group.status('a').role === 'leader' && paused.now < resumedAt + 600) group.wake('a')
+    expect(group.status('a').role).not.toBe('leader')
+  })
+
   test('a provisional leader does not hibernate', () => {
     const group = new Group(algorithm, { shared: { hibernateAfterMs: 200 } })
     group.refuse(['b', 'c'])

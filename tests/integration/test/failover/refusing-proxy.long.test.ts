@@ -98,10 +98,10 @@ describe.each([
     },
   )
 
-  test('the successor is provisional, and watchLeader reports it after the old leader has stepped down', async () => {
-    const { leader, followers, refuse } = await proxiedGroup(
-      algorithm({ electionTimeoutMs: 3_000 }),
-    )
+  // A pause of this process delays the old leader's step-down. Its order is therefore tested in
+  // simulated time, in watched-leader.long.test.ts and early-election.test.ts.
+  test('the successor is provisional, and watchLeader reports it once it is established', async () => {
+    const { followers, refuse } = await proxiedGroup(algorithm({ electionTimeoutMs: 3_000 }))
     const elected = followers.map(
       ({ replica }) =>
         new Promise<boolean | undefined>((resolve) => {
@@ -115,12 +115,13 @@ describe.each([
     )
     const reported = followers.map(async (group) => {
       for await (const { isLeader } of group.watchLeader())
-        if (isLeader) return leader.replica.consensus().role
+        if (isLeader) return group.replica.consensus()
       return undefined
     })
     refuse()
     expect(await Promise.race(elected)).toBe(true)
-    expect(await Promise.race(reported)).toMatch(/follower|candidate/)
+    const status = await Promise.race(reported)
+    expect([status?.role, status?.isProvisional]).toEqual(['leader', undefined])
   })
 
   test('a provisional successor transfers its leadership only once it is established', async () => {
