@@ -51,8 +51,8 @@ export function bearerTokens(
     throw invalid('each identity must have its own token')
   return ({ headers }) => {
     const hex = headers['sec-websocket-protocol']?.split(AUTHORIZATION_PROTOCOL)[1]
-    // Use the header if it holds a bearer token, and otherwise the subprotocol. A browser that puts
-    // its token in the subprotocol may also send an unrelated `Authorization` header, such as a
+    // Use the header if it holds a bearer token, and otherwise the subprotocol. A web page cannot
+    // set the header, but the browser itself may fill it with something unrelated, such as a
     // proxy's password.
     const offered = [headers.authorization, hex && Buffer.from(hex, 'hex').toString('latin1')]
     const [token = ''] = offered.flatMap((each) => /^Bearer +(\S+)$/i.exec(each ?? '')?.[1] ?? [])

@@ -17,7 +17,8 @@ import type { Hello } from './wire.ts'
 const RESTART_WAIT_MS = 1_000
 /**
  * A process that was refused as a duplicate remembers the refusal for this time plus the maximum
- * delay between two dials. That is long enough for the process to dial again.
+ * delay between two dials. The process therefore dials again before it forgets the refusal. If it
+ * is still a duplicate, it is refused again.
  */
 const REFUSAL_MS = 2_000
 

@@ -65,8 +65,8 @@ export class PacedSender {
     }
     const rest = at === 0 ? message : message.subarray(at)
     // Pass a short fragment as a Buffer. When `ws` masks a Buffer, it copies the header and the
-    // payload into one buffer, and so needs one socket write instead of two. There is no such
-    // saving with an all-zero mask, because `ws` then skips masking.
+    // payload into one buffer, and so needs one socket write instead of two. This package's own
+    // dialers do not get that saving: they use an all-zero mask, for which `ws` skips masking.
     const last =
       rest.length < SHORT_BYTES ? Buffer.from(rest.buffer, rest.byteOffset, rest.length) : rest
     this.#ws.send(last, LAST, onWritten)

@@ -215,6 +215,8 @@ describe('after repeated failed dials,', () => {
     return { clock, link, nextWait }
   }
 
+  // A connection that lasts 5,000 ms resets the backoff from 1,000 ms to 100 ms. Host c waits
+  // another 300 ms, because its name sorts after b.
   test.each([
     ['a', 4_999, 1_000],
     ['a', 5_000, 100],

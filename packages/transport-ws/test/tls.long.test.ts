@@ -431,6 +431,7 @@ test('TLS cannot be turned on by a reload', async () => {
   expect(() => a.transport.reload({ tls: of['a']! })).toThrow(/adds none/)
 })
 
+// `tls: null` does not turn off the certificate check: the transport treats it like `tls: {}`.
 test('when it listens on the caller’s HTTP server, a host with tls set to null refuses a peer that has no certificate', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')

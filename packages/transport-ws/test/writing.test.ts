@@ -259,7 +259,8 @@ describe('the memory budget that all clients share', () => {
     for (let frame = 0; frame < 5; frame++) first!.send(600_000)
     for (let frame = 0; frame < 4; frame++) second!.send(600_000)
     await turn()
-    // A destroyed socket calls its pending write callbacks before it emits 'close'.
+    // The budget was exceeded, so the first client has been disconnected. Imitate its destroyed
+    // socket, which calls its pending write callbacks before it emits 'close'.
     sockets[0]!.drain()
     expect([first!.caller.lines.length, second!.caller.lines]).toEqual([1, []])
   })

@@ -73,8 +73,8 @@ export async function importRepartitioned(
     }
     const lastLine = encodeUtf8(repartition.lastLine())
     await inGroups(uploads, (upload) => upload.write(lastLine))
-    // Commit one shard at a time, because a replica holds both its old and its new state during a
-    // commit.
+    // Commit one shard at a time to save memory. During a commit, a replica holds both its old and
+    // its new state.
     for (const upload of uploads) await upload.commit()
   } finally {
     await Promise.all(uploads.map((upload) => upload.close()))

@@ -209,9 +209,9 @@ export async function openStoreShard(
  * full. Batches of commands are accepted, because the host that ran the batch has already refused
  * the commands that add data.
  *
- * This function is used only if the records are on disk. A replica with its state in memory must
- * write a full snapshot before it can truncate its log. If such a replica kept accepting batches,
- * there might be no disk space left for that snapshot.
+ * This function is used only if the records are on disk. If the state is in memory, batches get no
+ * exception. They could use up the disk space for the full snapshot that the replica must write
+ * before it can truncate its log.
  */
 function mayGrow(entry: Uint8Array): boolean {
   if (entry.length <= SMALL_ENTRY_BYTES) return false

@@ -148,8 +148,8 @@ function revisionOf({ program: { machine } }: StoreShard): number | undefined {
 
 /**
  * Sends a token that identifies a new mark to each voter, and then proposes the mark. A replica
- * computes a digest at this mark only if it has received the token. A replica that replays its log
- * after a restart therefore computes no digest.
+ * computes a digest at this mark only if it holds the token. Tokens are kept only in memory, so a
+ * replica that replays its log after a restart computes no digests for these old marks.
  *
  * Replicas on a different Quorate release are left out, because they may encode an equal state
  * differently. Replicas with a different definition of the store can still be compared, because

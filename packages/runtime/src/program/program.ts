@@ -119,7 +119,8 @@ export function invokeUnguarded(
   const given: unknown[] = []
   while (given.length < args.length) given.push(args[given.length])
   // A timer's arguments are not validated. They come from the command that scheduled the timer, not
-  // from a caller. A schema may already have converted them when that command was called.
+  // from a caller. That command's schema may already have converted them, so they may no longer
+  // have the form that a schema accepts as input.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
   setArguments(checked)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))

@@ -32,8 +32,8 @@ export async function listStoreKeys(
 /**
  * Fetches a page of keys from every shard, and merges them into one page.
  *
- * @param shardLimit - the number of keys to request from each shard. With a value below
- *   `range.limit`, fewer keys are fetched only to be discarded, but the merged page may be shorter.
+ * @param shardLimit - the number of keys to request from each shard. A value below `range.limit`
+ *   avoids fetching many keys that the merge would discard, but the merged page may be shorter.
  */
 export async function listPage(
   { cluster, exists }: StoreAccess,

@@ -43,8 +43,9 @@ export function withHeaderFallback({
         const onFrame = (frame: Uint8Array): void => {
           needed ??= isTokenRequest(frame) ? bare : withHeader
           // The port's first frame shows which dialer it needs, so remember that dialer for this
-          // address. However, remember nothing if an end-user port was reached with the header.
-          // Such a port does not need the header, but a proxy in front of the port might need it.
+          // address. However, remember nothing if an end-user port was reached with the header. The
+          // port itself needs no header, but a proxy in front of it might, so the right dialer is
+          // still unknown.
           if (dialer === bare || needed === withHeader) known.set(address, needed)
           if (dialer === withHeader || needed === bare) return handlers.onFrame(frame)
           // The port needs the header, but this connection was opened without it. Close the

@@ -1,5 +1,5 @@
-// Sends the client's authentication token whenever the host requests it. A host makes such requests
-// on its port for end users: first when the client connects, and again before each token expires.
+// Sends the client's authentication token whenever the host requests it. On a port that serves end
+// users, the host requests a token when the client connects, and again before each token expires.
 // Renewing a token does not interrupt calls or subscriptions.
 import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Connection, Logger, MaybePromise } from '@quorate/core'

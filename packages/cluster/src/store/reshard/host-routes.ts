@@ -14,10 +14,11 @@ import type { KeyRoutes } from './routes.ts'
 const RELEARN_MS = 1_000
 
 /**
- * Finds the shard for each key of one store. Shards have two kinds of numbers. The shard map
- * numbers the shards of all stores in one cluster-wide range. This class uses the same numbers as
- * clients: the store's original shards are numbered from 0, and a shard that a reshard has added
- * has its cluster-wide number.
+ * Finds the shard for each key of one store.
+ *
+ * The shard map gives each shard a number that is unique in the cluster. Clients and this class use
+ * that number only for shards that a reshard has added. They number the store's original shards
+ * from 0 instead.
  */
 export class HostRoutes implements KeyRoutes {
   readonly clock: Clock

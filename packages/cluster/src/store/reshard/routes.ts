@@ -8,8 +8,8 @@ import type { Layouts } from '../../routing/layouts.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
 /**
- * The routes of one store, as a host or a remote client knows them. The shards that the store had
- * before its first reshard have ids that start at 0.
+ * The routes of one store, as a host or a remote client knows them. In these routes, the store's
+ * original shards are numbered from 0. A shard that a reshard has added has a cluster-wide number.
  */
 export interface KeyRoutes {
   readonly clock: Clock

@@ -100,11 +100,13 @@ export class ShardHandover {
   }
 
   /**
-   * Adds a missing `declared` field to an `own` entry, the log entry that makes a new shard start
-   * serving. `declared` normally holds the store version and initial state that the old shards
-   * reported. After a forced recovery from the loss of a quorum, the old shards may be gone, and
-   * the entry has no `copy` field. Only in that case is a missing `declared` taken from this host's
-   * definition of the store.
+   * Completes an `own` entry after a forced recovery from the loss of a quorum. An `own` entry
+   * makes a new shard start serving. Its `copy` field identifies the attempt that copied the
+   * records, and is absent only after a forced recovery.
+   *
+   * `declared` holds the store version and initial state that the old shards reported. A forced
+   * recovery may have lost the old shards' data, so a missing `declared` is then taken from this
+   * host's definition of the store.
    */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry

@@ -18,9 +18,9 @@ export interface TaskContext {
    * A UUID that is the same in all attempts of the task. Pass it to the service that the task
    * calls, so that the service can recognize a retry.
    *
-   * A task that runs again after a backup is restored keeps its key. The same holds for a task that
-   * a restored timer, or the `done` or `failed` command of a restored task, starts again with the
-   * same arguments.
+   * Restoring a backup can make tasks and timers run again. A restored task keeps its UUID. A
+   * restored timer, or a restored task's `done` or `failed` command, may also start a task a second
+   * time. That task gets the same UUID as the first time, if its arguments are the same.
    */
   readonly idempotencyKey: string
   /**

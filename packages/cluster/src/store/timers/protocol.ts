@@ -41,8 +41,8 @@ export interface ResolvedPage {
 }
 
 /**
- * A page of a listing, sorted by shard, id and key. It is not sorted by due time, because a timer
- * that fires between the requests for two pages could then be listed twice or skipped.
+ * A page of a listing, sorted by shard, id and key. It is not sorted by due time, because due times
+ * can change between the requests for two pages. A timer could then be listed twice or skipped.
  */
 export interface TimerPage {
   readonly rows: readonly TimerRow[]

@@ -63,8 +63,8 @@ export async function listShardTimers(
 
 /**
  * Cancels a timer or task. The cancellation is submitted like a command, so that it shares a log
- * entry with a batch of commands. An entry of its own would always be ignored on a busy shard,
- * because an entry takes effect only if the state has not changed since the entry was prepared.
+ * entry with a batch of commands. A separate entry would take effect only if the state had not
+ * changed since the entry was prepared. On a busy shard, a batch would always change it first.
  */
 export async function cancelShardTimer(
   program: Pick<ProgramReplica, 'submit'>,

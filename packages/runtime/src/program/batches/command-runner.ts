@@ -168,8 +168,9 @@ export class CommandRunner {
     const { program, shard } = this.machine
     // Each timer has a UUID, called its identity. The tasks that a timer starts derive their
     // idempotency keys from that identity. If the migration reschedules a timer that the record
-    // already has, keep the timer's identity. After a restore from a backup, the timer may fire a
-    // second time, and its tasks must then get the same idempotency keys as the first time.
+    // already has, keep the timer's identity. After a restore from a backup, both the migration and
+    // the timer may run again. A random identity would differ in the second run, and so would the
+    // idempotency keys of the tasks.
     const ofTimer = (id: string): string => {
       const stored = record.timers?.[id]
       return isTimer(stored)

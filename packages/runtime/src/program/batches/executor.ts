@@ -44,7 +44,8 @@ const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
 /**
  * A batch that takes this long counts as slow. The watchdog thread may have reported such a batch
- * to the other hosts. Those hosts then wait for the batch's effects.
+ * to the other hosts. Those hosts then wait for the batch's effects, so a failed proposal of a slow
+ * batch is retried.
  */
 const SLOW_MS = 200
 /**
@@ -375,9 +376,9 @@ export class Executor {
 
   /**
    * Runs a call, timer or migration in the batch, and returns its response. The work fails without
-   * running if it was recently stopped at its time limit, or if it has been interrupted twice by
-   * the failure of a host. Returns `undefined` if the work must wait for a slow function on another
-   * host.
+   * running if it was recently stopped at its time limit. A call or timer also fails if host
+   * failures have interrupted it twice. Returns `undefined` if the work must wait for a slow
+   * function on another host.
    */
   #perform(round: Round, work: Work): string | undefined {
     const { machine, slow } = this.#context

@@ -11,8 +11,8 @@
 // can no longer run.
 //
 // Each request also carries the floor, which is the lowest sequence number that the client still
-// waits for. The host closes all gaps below the floor. Without the list of gaps, however, the floor
-// would close only one gap per round trip.
+// waits for. The host also closes all gaps below the floor. Relying on the floor alone would be
+// slow, because the floor cannot pass a gap until all earlier commands have ended.
 
 /**
  * The maximum number of gaps that one command can list. A command with more gaps waits until the
@@ -31,7 +31,8 @@ export interface OrderedCall {
   readonly after: number | undefined
   /**
    * The sequence numbers of the abandoned commands between `previous` and this command, in
-   * ascending order. Only the last `SKIPS_MAX + 1` are kept.
+   * ascending order. Only the last `SKIPS_MAX + 1` are kept, which is enough to tell whether there
+   * are too many to list.
    */
   gaps: readonly number[]
   previous: OrderedCall | undefined

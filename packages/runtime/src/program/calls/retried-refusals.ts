@@ -1,13 +1,13 @@
 // Decides whether a command that has refused a task's call runs again when the task is retried.
 //
 // A task can call a store's command with an idempotency key. If the command refuses the call by
-// throwing, the store keeps that error and returns it to every retry. Running the command again
-// would be safe for the store, because a refused command has changed nothing. However, a task may
-// have caught the error and acted on it, for example by refunding a payment. Such a task must get
-// the same error in every attempt.
+// throwing, the store keeps that error and normally returns it to retries. Running the command
+// again would be safe for the store, because a refused command has changed nothing. However, a task
+// may have caught the error and acted on it, for example by refunding a payment. Such a task must
+// get the same error in every attempt.
 //
-// The command therefore runs again only if its refusal made the task fail immediately: before the
-// task called a store again, and before it could have awaited any I/O.
+// The command therefore runs again only if the task had no time to act on the error. This means
+// that the task failed immediately: before it called a store again or could have awaited any I/O.
 import { isQuorateError } from '@quorate/core'
 import { keyOf } from '../limits/time-limits.ts'
 

@@ -216,9 +216,9 @@ export class SessionClient {
       // If the command is refused again although it has no pending predecessor, fail this attempt
       // instead of resending in a tight loop.
       //
-      // This happens with a host of release 0.5.0, which ignores the request's list of commands
-      // that the client has abandoned (`skips`). Such a host refuses the command until the floor is
-      // above those commands. Pending commands to other keys can keep the floor from rising.
+      // This can happen if the client has abandoned the predecessor. The request says so (`skips`),
+      // but a host of release 0.5.0 ignores that field. It refuses the command until the floor is
+      // above the predecessor, and pending commands to other keys can keep the floor from rising.
       if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
       return this.#attempt(command, left, true)
     }

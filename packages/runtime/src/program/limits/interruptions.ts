@@ -14,9 +14,9 @@ import { FAILURES_ID, failureLogIn, newFailureLog } from '../store/timers/stored
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 
 /**
- * The maximum number of stored interruptions. The oldest are dropped first. That is safe because
- * each interruption requires a host failure, so a dropped interruption belongs to a function that
- * ended long ago.
+ * The maximum number of stored interruptions. The oldest is dropped when this many newer ones have
+ * been stored. Each of them takes a host failure, and host failures are rare. By then, the function
+ * of the oldest interruption has long ended.
  */
 const INTERRUPTIONS_MAX = 32
 
@@ -53,9 +53,9 @@ export async function recordInterruption(
  * job must run, and `end` ends the claim by recording an interruption.
  *
  * A claim is a log entry that pauses the other commands of a replica group. A host of release 0.4.0
- * logs a claim before it runs a slow command. If that host fails, its claim is abandoned. Such a
- * host does not tell the other hosts that the command is still running, so they can detect its
- * failure only with a timeout.
+ * logs a claim before it runs a slow command. If that host fails, its claim is abandoned. Release
+ * 0.4.0 does not report that a command is still running, so the other hosts can detect the failure
+ * only with a timeout.
  */
 export function abandonedClaims(
   context: ProgramContext,

@@ -205,8 +205,8 @@ export class SlowFunctions {
 
   /**
    * An `each` query runs separately on many records. Returns the runs of this query that were
-   * stopped at their time limit, and the runs that other hosts have reported. A reported run may
-   * have been interrupted by the failure of its host.
+   * stopped at their time limit, and the runs that other hosts have reported. The reported runs are
+   * included so that the caller can check whether a host has failed during one of them.
    */
   recordRunsOf({ id, store }: Run): Run[] {
     const runs = [...this.#stops.values()].map(({ run }) => run).concat([...this.#remote.values()])

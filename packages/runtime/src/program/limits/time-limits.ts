@@ -31,9 +31,9 @@ export function timeLimitsOf(options: TimeLimitOptions): TimeLimits {
 }
 
 /**
- * Returns the name of the option that limits the time for migrating one record. Of the two options,
- * the one with the lower value applies. The default of `migrationTimeoutMs` is an hour, which is
- * meant for migrating a whole state. A single record must not block its shard for that long.
+ * Returns the name of the lower of the two limits, which applies to the migration of one record.
+ * `migrationTimeoutMs` alone is not enough. Its default of an hour is meant for migrating a whole
+ * state, and a single record must not block its shard for that long.
  */
 export function recordLimitOf({
   functionTimeoutMs,

@@ -41,7 +41,8 @@ export interface ProgramEnvironment {
    *
    * This callback may run under the time limit of the application's functions. When that limit
    * expires, a watchdog thread stops the running code at any point, even if it is synchronous. If
-   * the callback needs to send a request to another host, it must therefore do so in a microtask.
+   * the callback needs to send a request to another host, it must therefore do so in a microtask,
+   * which runs outside the time limit.
    */
   checkGrowth?(bytes: number, isLimitedUser?: boolean): void
   /**

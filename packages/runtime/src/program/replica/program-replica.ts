@@ -479,9 +479,9 @@ export class ProgramReplica {
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
-    // Followers also load due timers from disk. Without the load, a follower would not notice that
-    // the leader has already fired them, and would consider them overdue. An error from `loadDue`
-    // can be ignored here, because a failed load stops the replica.
+    // Followers also load due timers from disk, because a load updates the earliest due time of the
+    // timers on disk. Otherwise that time would stay in the past after the leader has fired them,
+    // and they would seem overdue. An error can be ignored here: a failed load stops the replica.
     if (nextAt <= nowMs) this.machine.loadDue(nowMs).catch(ignore)
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }

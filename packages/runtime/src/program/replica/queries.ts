@@ -37,7 +37,8 @@ const EACH_MS_MAX = 2
 /**
  * If a query takes at least this long, its response is sent to the hosts of the other replicas. The
  * watchdog reports a slow query to those hosts, and they then wait for its response (see
- * `slow-functions.ts`). This value must therefore be less than the delay of the watchdog's report.
+ * `slow-functions.ts`). This value must be less than the delay of the watchdog's report. Otherwise
+ * the hosts could wait for a response that is never sent.
  */
 const SHARED_FROM_MS = 150
 /** A query's text serves as its id up to this length. A longer text is replaced by a checksum. */
@@ -170,9 +171,8 @@ export class Queries {
    * shard. Otherwise a query that loops forever on many records would block a host once for each
    * shard.
    *
-   * The application never sees the errors of those later keys. The requesting host returns only the
-   * results before the earliest key that has an error. It reports the error only if that key is
-   * `first`.
+   * The application never sees the errors of those later keys, because the requesting host discards
+   * all responses after the earliest error.
    */
   #refusalsOfEach(run: Run, first: string | undefined): (key: string) => string | undefined {
     const refused = this.#context.slow.recordRunsOf(run).flatMap((record) => {

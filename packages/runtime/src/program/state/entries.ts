@@ -55,7 +55,7 @@ export interface Raise extends Omit<Declaration, 'type'> {
 export interface Claim {
   readonly type: 'claim'
   readonly host: NodeId
-  /** The version of the state. */
+  /** The version to migrate from. The claim is ignored if the state has another version. */
   readonly version: number
   readonly base: LogIndex
 }
@@ -88,9 +88,9 @@ export type HandoverEntry =
       readonly type: 'receive'
       readonly token: string
       /**
-       * Tells the shard to keep its records. It is set if this attempt continues an earlier
-       * attempt. It is also set if a forced recovery has undone a finished copy, because this shard
-       * may then hold the only copy of the records.
+       * Tells the shard to keep its records. It is set if this attempt continues an earlier one.
+       * It is also set if the move had finished, but a forced recovery from the loss of a quorum
+       * has undone this shard's `own` entry. The old shards may have deleted their records by then.
        */
       readonly keepsRecords?: true | undefined
     }

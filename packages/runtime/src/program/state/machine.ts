@@ -32,8 +32,9 @@
 //   42     B: base 40, counter = 1, response to 7   ignored
 //
 // B then processes the request again at revision 41, finds the stored response, and returns it.
-// Without the stored response, B would increment the counter a second time. Without the revision
-// check, entry 42 would overwrite any increments by later calls in A's batch.
+// Without the stored response, B would increment the counter a second time. To see why the revision
+// check is needed, suppose that A's batch also has a call 8, which raises the counter to 2. Without
+// the check, entry 42 would set the counter back to 1, and call 8 would be lost.
 //
 // A change of leader needs no further rule. If the old leader's entry is lost, the changes and the
 // response are both lost, and the retry runs the call. If the entry survives, the new leader acts
@@ -320,9 +321,9 @@ export class ProgramMachine implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
-    // Copy only these fields, so that a remote caller cannot set other fields. For example,
-    // `isFromHost` would reveal stack traces. An application that routes queries itself may pass on
-    // a remote caller's bytes unchecked.
+    // An application that routes queries itself may pass on a remote caller's bytes unchecked. So
+    // copy only these fields. Otherwise the caller could set `isFromHost`, for example, and receive
+    // stack traces.
     const { name, args, user, key } = parse<Invocation>(query)
     return encodeUtf8(this.answer({ name, args, user, key }))
   }

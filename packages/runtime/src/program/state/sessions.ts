@@ -22,8 +22,8 @@ const SESSIONS_MAX = 4_096
 /** The limit on the total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
 /**
- * The maximum number of stored responses. Release 0.2.0 has no such limit. The limit is therefore
- * not enforced when a replica runs commands from log entries in that release's format.
+ * The maximum number of stored responses. It is not enforced for log entries in the format of
+ * release 0.2.0. That release has no such limit, and all replicas must evict the same sessions.
  */
 const RESPONSES_MAX = 262_144
 /**

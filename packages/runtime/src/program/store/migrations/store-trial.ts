@@ -6,9 +6,9 @@
 // The trial passes or fails for all of the store's shards on the host together, because the
 // deployment cannot be rolled back once any shard has switched.
 //
-// If none of a shard's hosts runs the previous version, the shard serves no calls during the trial.
-// To shorten that outage, a long trial skips the shard's remaining records if the migration
-// succeeds on a sample of the shard's records.
+// Until a shard switches, only a host that still has the previous code can serve it. If all of its
+// hosts have the new code, the shard serves no calls during the trial. To shorten that outage, a
+// long trial skips the shard's remaining records if the migration succeeds on a sample of them.
 import { membersOf } from '@quorate/core'
 import { applyBacklogOf } from '../../../lanes/apply-backlog.ts'
 import { stackOf } from '../../calls/stacks.ts'
@@ -35,6 +35,7 @@ const ABSENT_SHARD_MS = 30_000
 /**
  * A failed trial is retried, because commands may have corrected the records in the meantime. The
  * delay before the retry is `factor` times the duration of the trial, and at least `msMin`.
+ * There is no retry if a record has hit the migration's time limit.
  */
 const RETRY = { msMin: 60_000, factor: 10 }
 /**

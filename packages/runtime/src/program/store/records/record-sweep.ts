@@ -35,7 +35,7 @@ const WITHIN: CallOptions = { timeoutMs: 2_000 }
  * times the duration of that step. If a replica is slow, steps take longer, so the pauses grow too.
  *
  * Without the pause, the jobs of all hosts together saturate the CPUs. Major garbage collections
- * then cannot run in idle time, so they delay a command on every host that handles it.
+ * then have no idle time to run in, so they run while commands are waiting.
  */
 const PAUSE = { factor: 2, msMax: 1_000 }
 

@@ -48,8 +48,8 @@ export class Repartition {
   #reader = new ItemReader()
   #sizes: number[] = []
   /**
-   * The object or array that is being read at each depth. Deeper items are added to these objects
-   * only within the snapshot's `ledger` property, which holds the shard's version.
+   * The object or array that is being read at each depth. Only the snapshot's `ledger` property,
+   * which holds the shard's version, is reassembled from its items.
    */
   #parents: Container[] = []
   #rootMember = ''

@@ -116,8 +116,9 @@ export async function sampleOf(records: RecordIndex, size: number): Promise<read
 /**
  * Tries the keys in order until the time slice ends, and resolves with one result per key tried.
  *
- * If a migration hits the time limit, the slice has no results and the caller passes the same keys
- * again. The next slice then reports that record as failed without running its migration.
+ * A migration that hits the time limit aborts the whole slice. The result is then empty, and the
+ * caller passes the same keys again. The next slice does not rerun the stopped migration, but
+ * reports its record as failed.
  */
 async function trySlice(
   context: ProgramContext,
@@ -152,8 +153,8 @@ async function trySlice(
     for (const key of keys) {
       const result = resultOf(key)
       results.push(result)
-      // Also end the slice after a record that hit the time limit. The caller can then give up
-      // before the migration of the next record blocks the host too.
+      // End the slice when its time is up, or after reporting a migration that was stopped earlier.
+      // After such a report, the caller can give up before another migration blocks the host.
       if (host.clock.now() > untilMs || (typeof result === 'object' && isStop(result.thrown)))
         return
     }

@@ -3,8 +3,8 @@
 // Normally, the shard's leader starts all tasks. During a deployment, however, the leader may lack
 // a task's function, or its code may have an older version than the shard's state. A replica that
 // sees overdue tasks therefore surveys the members of the shard's group: it asks each member for
-// its version and its task functions. If the leader cannot run a task, the first member in the list
-// that can run it starts it instead.
+// its version and its task functions. If the leader cannot run a task, the survey picks one capable
+// member to start the task instead.
 //
 // If two hosts both try to start a task, only one of them gets the task's lease and runs it.
 import type { Replica, ShardId } from '@quorate/core'
@@ -92,8 +92,10 @@ export class ShardTasks {
     // Rotate the names, so that tasks with different names take turns if they share a concurrency
     // limit.
     names.push(...names.splice(0, this.#turn++ % names.length))
-    // Suspects are tasks that may have crashed a host (see `suspects.ts`). Start them in the order
-    // in which they became due, so that the suspect that ran during the latest crash goes last.
+    // Suspects are tasks that may have crashed a host. They start one at a time (see
+    // `suspects.ts`), in the order in which they became due. A suspect that was running during the
+    // latest crash becomes due only when its lease expires. The suspects that were waiting
+    // therefore start before it can crash a host again.
     const byAge = [...names].sort(
       (a, b) => index.nextAt(a, 'suspect') - index.nextAt(b, 'suspect') || 0,
     )

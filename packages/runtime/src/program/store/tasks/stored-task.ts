@@ -41,9 +41,9 @@ export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   /** The error of the last failed attempt. */
   error?: string
   /**
-   * Identifies a command that the task sent and a store refused, if that refusal made the last
-   * attempt fail. A store normally saves a refusal and repeats it to every retry. For this command,
-   * the next attempt asks the store to run it again instead. See `calls/retried-refusals.ts`.
+   * Set if the last attempt failed because it called a command that threw. The value identifies
+   * that call. A store normally saves the error and returns it to every retry, but the next attempt
+   * asks the store to run the command again. See `calls/retried-refusals.ts`.
    */
   refusal?: string | undefined
 }

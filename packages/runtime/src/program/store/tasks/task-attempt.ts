@@ -120,7 +120,8 @@ export class TaskAttempt {
 
   /**
    * Acquires or renews the lease. This host measures the lease's duration from just before it sends
-   * the request. It therefore considers the lease expired before another host can acquire it.
+   * the request, and the leader measures it from the later moment when it handles the request. This
+   * host therefore considers the lease expired before another host can acquire the lease.
    */
   async #lease(step: TaskStep): Promise<boolean | undefined> {
     const untilMs = this.#context.clock.now() + TASK_LEASE_MS

@@ -15,9 +15,9 @@ import type { StepContext, TaskRequest } from './task-steps.ts'
  * The host that runs the attempt then resends the request.
  *
  * A task's result is stored even if it exceeds the quota, because the task's `done` command needs
- * the result and may itself free space. The added bytes are recorded as an `Overdraft`. Release
- * 0.4.0 ignores overdrafts, so if any host runs that release, this function throws the quota error
- * instead.
+ * the result and may itself free space. The added bytes are recorded as an `Overdraft`, so that
+ * their total can be limited. Release 0.4.0 ignores overdrafts, so if any host runs that release,
+ * this function throws the quota error instead of storing the result.
  */
 export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boolean {
   const { machine } = runner

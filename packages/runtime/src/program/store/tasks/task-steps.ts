@@ -93,10 +93,11 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
-    // A store that refuses a command from a task normally repeats that refusal to every retry.
-    // `task.refusal` names one refused command that the attempt starting here may really run again.
-    // Clear the field, so that no later attempt may do the same. This attempt may be refused again,
-    // act on that refusal and then be interrupted. The next attempt must then get the same refusal.
+    // When a store refuses a task's command, it normally saves the refusal and repeats it to every
+    // retry. `task.refusal` names one command that the store will run again instead. Only the
+    // attempt that starts here gets this exception, so clear the field. This attempt might act on
+    // a new refusal, for example by refunding a payment, and then be interrupted. The command must
+    // not succeed in a later attempt after that.
     if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {
