@@ -53,7 +53,7 @@ export interface OperateOptions {
    *
    * It then closes the next part, and finally rejects with `TIMEOUT`.
    *
-   * @defaultValue no limit, but after 20 seconds the stores and the host close without waiting
+   * @defaultValue no limit
    */
   readonly partTimeoutMs?: number | undefined
   /**

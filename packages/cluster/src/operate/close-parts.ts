@@ -16,7 +16,7 @@ export interface PartsPlan {
   readonly host: Host
   /** The host's own parts. Closing a replica hands over its leadership. */
   readonly open: readonly Part[]
-  /** The application's parts, which close first. They may depend on each other, so only `partTimeoutMs` or an abort skips one. */
+  /** The application's parts, which close first. They may need each other and the host, so only `partTimeoutMs` or an abort skips one. */
   readonly added?: readonly Part[]
   readonly partTimeoutMs?: number | undefined
   /** A part that takes longer is logged. An abort leaves each part this much time. */
@@ -55,23 +55,18 @@ export async function closeParts(plan: PartsPlan, how: AbortOptions | undefined)
       failures.push(error)
     }
   }
-  const closeAdded = async (): Promise<void> => {
-    for (const part of added.toReversed()) {
-      if (await waitFor(part, close(part), partTimeoutMs ?? Infinity)) continue
-      const message = `${nameOf(part)} did not close within partTimeoutMs`
-      if (how?.signal?.aborted !== true) failures.push(new QuorateError('TIMEOUT', message))
-    }
+  for (const part of added.toReversed()) {
+    if (await waitFor(part, close(part), partTimeoutMs ?? Infinity)) continue
+    const message = `${nameOf(part)} did not close within partTimeoutMs`
+    if (how?.signal?.aborted !== true) failures.push(new QuorateError('TIMEOUT', message))
   }
-  const application = closeAdded()
-  await endsBefore(host, application, partTimeoutMs === undefined ? PATIENCE * slowMs : Infinity)
   const closings: Promise<void>[] = []
   for (const part of open.toReversed()) {
     const closing = close(part)
     closings.push(closing)
     await waitFor(part, closing, PATIENCE * slowMs)
   }
-  await application
-  // They get the signal themselves. Until they have ended, the data directory is still in use.
+  // The host's own parts get the signal themselves. Until they have ended, the data directory is still in use.
   await Promise.all(closings)
   if (failures.length === 1) throw failures[0]
   if (failures.length > 1)

@@ -9,7 +9,7 @@ import { operatedHosts } from './operated-hosts.ts'
 
 const hung = { close: () => new Promise<void>(() => {}) }
 
-test('a slow part keeps its place among the added parts, while the host closes without it', async () => {
+test('without partTimeoutMs, a slow part is logged, and the host stays open until the part has closed', async () => {
   const { clock, messages, run, on } = await operatedHosts(['a'], 1)
   const { ops, host } = on('a')
   const closed: string[] = []
@@ -18,12 +18,10 @@ test('a slow part keeps its place among the added parts, while the host closes w
     clock.setTimer(30_000, () => (closed.push('queue'), done()))
   ops.add({ close: () => new Promise<void>(flush) })
   const closing = ops.close().then(() => closed.push('shutdown'))
-  await clock.advance(19_000)
+  await clock.advance(29_000)
   expect([host.status, messages.at(-1)]).toEqual(['open', 'a part has not closed yet'])
-  await clock.advance(3_000)
-  expect([host.status, closed]).toEqual(['closed', []])
   await run(closing)
-  expect(closed).toEqual(['queue', 'pool', 'shutdown'])
+  expect([host.status, closed]).toEqual(['closed', ['queue', 'pool', 'shutdown']])
 })
 
 test.each(['partTimeoutMs', 'an abort'])(
