@@ -6,7 +6,7 @@ import type { SnapshotPolicy } from '@quorate/runtime'
 export interface QueryContext {
   /**
    * The remote caller's user name. It is `undefined` if the call was made on a host, or if the
-   * cluster has no users.
+   * port that received it does not authenticate its clients.
    */
   readonly user: string | undefined
 }
