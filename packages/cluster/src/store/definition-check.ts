@@ -108,10 +108,10 @@ export class DefinitionCheck {
   }
 
   /**
-   * Called before a shard opens. Throws if the definition conflicts with `set`, unless the
-   * definition has agreed with a confirmed shard map before. A host whose definition has never
-   * agreed may be about to refuse to start, so it must not open the shard. Opening could migrate
-   * the shard's state, and the deployment could then not be rolled back.
+   * Called before a shard opens. Throws if the definition conflicts with `set` and has never agreed
+   * with a confirmed shard map. In that case the host may be about to refuse to start, so it must
+   * not open the shard. Opening could migrate the shard's state, which would prevent a rollback of
+   * the deployment.
    */
   beforeOpen(set: ShardSet): void {
     if (!this.#hasPassed) this.beforeCall(set)
@@ -123,11 +123,10 @@ export class DefinitionCheck {
    * readiness check fails permanently if the state has already been migrated to a later version
    * than the definition's.
    *
-   * A host with an outdated definition keeps running, unless it is the cluster's only host. The
-   * host may simply have restarted with the old code during a deployment, and it can forward calls
-   * to the hosts with the new code. The operator may instead be rolling back to the old code, host
-   * by host. The failing readiness check then stops the rollback before it reaches the hosts that
-   * still run the new code.
+   * A host with an outdated definition keeps running, unless it is the cluster's only host. If it
+   * has merely restarted with the old code during a deployment, it can forward calls to the hosts
+   * with the new code. If the operator is rolling back host by host, the failing readiness check
+   * stops the rollback before it reaches the remaining hosts.
    */
   watchReplica({ replica, program }: StoreShard): Unsubscribe {
     const { cluster, spec } = this.#context

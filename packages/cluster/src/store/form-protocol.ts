@@ -11,8 +11,8 @@ import { KEY_BYTES_MAX, isCallKey } from '@quorate/runtime/internal'
 
 interface FormProtocol {
   /**
-   * The fields that identify the form in the shard map, and in the store's description that hosts
-   * send to clients.
+   * The fields that identify the form. They appear in the shard map, and in the description of the
+   * store that clients receive.
    */
   readonly mark: { readonly perKey?: true }
   /**

@@ -64,9 +64,9 @@ export function originOf(callee: object): readonly OriginFrame[] {
 
 const RANKED_MAX = 1_024
 /**
- * The calls of `defineStore`, grouped by store name and source text. The source text is identified
- * by the files and hashes in a call's stack frames. A group lists its calls in the order in which
- * they first ran, and identifies each call by the offsets in its stack frames.
+ * The calls of `defineStore`, grouped by store name and source text. A key holds the store name,
+ * and the file and hash of each stack frame. A value lists the calls in the order in which they
+ * first ran. Each call is written as the offsets of its stack frames.
  */
 const callsBySource = new Map<string, string[]>()
 

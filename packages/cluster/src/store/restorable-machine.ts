@@ -27,8 +27,7 @@ export interface RestoreStep {
   readonly data?: Uint8Array | undefined
   /**
    * The ranges of staged pages that a `commit` step leaves out of the snapshot. Release 0.3.0 would
-   * ignore this field. The field is therefore used only for stores with `perKey`, because that
-   * release cannot run such stores.
+   * ignore this field. Only stores with `perKey` use the field, and that release cannot run them.
    */
   readonly skipped?: readonly (readonly [from: number, until: number])[] | undefined
 }

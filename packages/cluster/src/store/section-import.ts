@@ -1,7 +1,6 @@
-// A backup has a section for each store, which holds a snapshot of each of the store's shards. This
-// file restores those snapshots. If the store assigns keys to shards as it did at the time of the
-// backup, each snapshot is restored whole. Otherwise each key is sent to the shard that it now
-// belongs to.
+// Restores a store from its section of a backup. The section holds one snapshot for each shard. If
+// the store still assigns keys to shards as it did at the time of the backup, each snapshot is
+// restored whole. Otherwise each key is sent to the shard that it now belongs to.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { Repartition, isMovedError } from '@quorate/runtime/internal'
@@ -105,8 +104,8 @@ function feed(repartition: Repartition, record: Uint8Array): void {
 
 /**
  * Calls `run` for each item, concurrently in groups of `PARALLEL_SHARDS`. If a call fails, this
- * function waits for the rest of the group before it throws. The caller may discard its uploads
- * after an error, so no call may still be adding data to an upload at that point.
+ * function waits for the rest of the group before it throws. The caller can then safely discard its
+ * uploads, because nothing is still writing to them.
  */
 export async function inGroups<T>(
   items: readonly T[],

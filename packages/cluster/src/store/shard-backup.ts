@@ -42,8 +42,8 @@ export interface ShardDescription {
 /**
  * Creates the handler for the backup and restore requests of one replica.
  *
- * @param checkCopy - rejects if a replica that keeps its records on disk lacks the disk space to
- *   store a restored state of the given size beside its current state
+ * @param checkCopy - checks the disk space for a restored state of the given size. Rejects if a
+ *   replica lacks the space to store that state on disk beside its current state.
  */
 export function shardBackup(
   host: Host,

@@ -3,9 +3,9 @@
 // encoded as bytes. Otherwise they are sent in a message that starts with a tag, a byte that gives
 // the type of the request.
 //
-// A shard can have two numbers. Callers pass `shard`, which counts the store's original shards from
-// 0. The cluster's shard map lists the shards of all stores, and uses its own numbers. For a shard
-// that a reshard has created, both numbers are the same.
+// Shards are numbered in two ways. The cluster's shard map gives every shard a cluster-wide number.
+// Callers number the store's original shards from 0 instead, and use the cluster-wide number only
+// for shards added by a reshard. The parameter `shard` is always the caller's number.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -71,9 +71,9 @@ export class ShardLeaders {
     if (local?.program.isLeader)
       return await askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
     // The commands of a store from `defineStore` (`hasContext`) may be nondeterministic, so they
-    // must not run on every replica. A leader of release 0.2.0 makes every replica run a request
-    // that has the tag `command`, but refuses the tag `commands`. Such a store therefore uses
-    // `commands` even for a single request.
+    // must not run on every replica. With the tag `command`, a leader of release 0.2.0 would run
+    // them on every replica. That leader refuses the tag `commands`, so these stores use `commands`
+    // even for a single request.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
     const how = { timeoutMs, signal, once: true, isResent: true }

@@ -1,5 +1,5 @@
-// The spec of a custom store: the validated, untyped form of its definition, which hosts and
-// clients use internally.
+// A spec is the validated, untyped form of a custom store's definition. Hosts and clients use it
+// internally.
 import { QuorateError, isId } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
 import { requirePart, sharedState } from '@quorate/core/internal'
@@ -28,8 +28,8 @@ export interface StoreSpec {
   /** Where in the source code `defineStore` was called. Hot reload uses this field. */
   readonly origin?: readonly OriginFrame[]
   /**
-   * Distinguishes definitions that have the same name and are in the same module. It is the number
-   * of such definitions that came before this one; see `rankOf`.
+   * The number of earlier definitions with the same name in the same module. Hot reload uses it to
+   * tell such definitions apart; see `rankOf`.
    */
   readonly rank?: number
 }

@@ -1,7 +1,7 @@
 // Manages the records of one custom store in a host's on-disk database. This code opens and deletes
 // the state of each shard, and moves the records back into memory if the option `leaveDatabase` is
-// set. It also pairs the database with the host's log. Pairing stores in each of the two a
-// reference to the other, so that a wrong database is detected at startup.
+// set. It also pairs the database with the host's log: each stores a reference to the other, so
+// that a wrong database is detected at startup.
 //
 // This code does not need the store's definition, so a host can also move the records of a store
 // that it no longer runs.
@@ -22,14 +22,14 @@ import type { RestorableMachine } from './restorable-machine.ts'
 
 /**
  * The prefix before a custom store's name in database keys. A key-value store may use the same
- * database, and starts its keys with its own name. Such a name never contains a dot, so the keys
- * cannot collide.
+ * database. Its keys start with its name, which never contains a dot, so they cannot collide with
+ * the keys of a custom store.
  */
 const PREFIX = 'store.'
 /**
- * How many times to try saving a shard's state as a snapshot, from which the shard can start in
- * memory after `leaveDatabase`. An attempt can fail because the replica stays in its consensus
- * group meanwhile, and may receive another snapshot from a peer.
+ * How many times `leaveDatabase` tries to save a shard's state as a snapshot. The shard then starts
+ * in memory from that snapshot. An attempt can fail because the replica is still in its consensus
+ * group, and may receive another snapshot from a peer during the attempt.
  */
 const SAVE_ATTEMPTS = 3
 
@@ -172,8 +172,8 @@ export class StoreDatabase {
   }
 
   /**
-   * Whether the replicas have stopped because the volume was full, and the database would accept
-   * writes again if all of them were reopened.
+   * Whether the database has stopped because the volume was full, and can now be restarted. To
+   * restart it, close all replicas and open them again.
    */
   get canRecover(): boolean {
     return !this.isLeaving && this.#database.canRecover

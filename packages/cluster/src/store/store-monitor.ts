@@ -17,15 +17,15 @@ import type { RunKind, StoreMeters } from './store-meters.ts'
 import { protocolOf } from './form-protocol.ts'
 
 /**
- * The factor by which the quota is raised for commands that a timer runs, or that run when a task
- * ends. Such a command is allowed to exceed the quota because it might start a task that frees
+ * The factor by which the quota is raised for a timer's command, and for a task's `done` or
+ * `failed` command. Such a command may exceed the quota because it might start a task that frees
  * space.
  */
 const OUTCOME_RATIO = 17 / 16
 
 interface Watched {
   readonly shard: ShardId
-  /** The shard's number in the cluster's shard map, which can differ from the field `shard`. */
+  /** The shard's cluster-wide number. In contrast, `shard` counts from 0 within a set of shards. */
   readonly number: ShardId
   readonly replica: Replica
   readonly program: ProgramReplica

@@ -202,8 +202,8 @@ export class StoreSection implements BackupSection {
     if (!protocolOf(spec).hasRecords) return { records: section, isRepartitioned: false }
     const records = inTurns(cluster.host.clock, section)
     const first = (await records.next()).value as Uint8Array | undefined
-    // A section without a `layout` comes from a store with `initial`. This store has `perKey`, so
-    // `check` refuses to restore such a section.
+    // Only a backup of a store with `initial` has no `layout`. `check` refuses to restore such a
+    // backup into this store, which has `perKey`.
     if (first?.[0] !== RECORDS.layout) return { records, isRepartitioned: false }
     const layout = fromJson(first.subarray(1)) as Pick<Manifest, 'shards' | 'hashing'>
     return { records, isRepartitioned: layout.shards !== shards || layout.hashing !== hashing }

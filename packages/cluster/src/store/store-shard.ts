@@ -36,9 +36,9 @@ import type { HostRoutes } from './reshard/host-routes.ts'
 import { ShardHandover } from './reshard/shard-handover.ts'
 
 /**
- * How long a comparison of replicas waits for this replica to catch up with its leader. If the
- * replica takes longer, it is left out of the comparison, because waiting for it would delay the
- * comparison of the remaining shards.
+ * How long this replica may take to catch up with its leader before the states of the shard's
+ * replicas are compared. A slower replica is left out, so that it does not delay the comparison of
+ * the remaining shards.
  */
 const LAG_MAX_MS = 15_000
 /**
@@ -55,11 +55,12 @@ const SMALL_ENTRY_BYTES = 1_024
 /** The first characters of a log entry that holds the changes made by a batch of commands. */
 const BATCH_ENTRY = `${String.fromCharCode(TAGS.command)}{"type":"page"`
 /**
- * A replica whose database has failed stops only when it next applies a log entry. It therefore
- * proposes an entry that has no effect on healthy replicas; see `stopOnFailure`.
+ * The token of a log entry that has no effect on healthy replicas. A replica proposes this entry
+ * when its database fails, because the replica can stop only by applying an entry; see
+ * `stopOnFailure`.
  *
- * That entry is a mark, the kind of entry with which a comparison asks the replicas to hash their
- * state. Replicas ignore a mark with an unexpected token, and no comparison uses this token.
+ * The entry is a mark. A mark normally asks the replicas to hash their state for a comparison.
+ * Replicas ignore this mark, because no comparison uses its token.
  */
 const IDLE_MARK = 'database-failed'
 
@@ -209,9 +210,9 @@ export async function openStoreShard(
  * full. Batches of commands are accepted, because the host that ran the batch has already refused
  * the commands that add data.
  *
- * This function is used only if the records are on disk. If the state is in memory, batches get no
- * exception. They could use up the disk space for the full snapshot that the replica must write
- * before it can truncate its log.
+ * This function is used only if the records are on disk. If the state is in memory, batches are
+ * refused too. Such a replica must write a full snapshot before it can truncate its log, and
+ * batches could use up the space for that snapshot.
  */
 function mayGrow(entry: Uint8Array): boolean {
   if (entry.length <= SMALL_ENTRY_BYTES) return false

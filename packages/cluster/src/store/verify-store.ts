@@ -42,8 +42,8 @@ type Found = Omit<Comparison, 'shard'>
 type Finding = Found['replicas'][number]
 
 /**
- * A mark that has been appended. `index` is its log index. `absent` has one result for each replica
- * that will not compute a digest at this mark.
+ * A mark that has been appended. `index` is its log index. `absent` lists the replicas that will
+ * not compute a digest at this mark, each with the result `unknown`.
  */
 interface Mark {
   readonly index: Uint8Array
@@ -147,9 +147,9 @@ function revisionOf({ program: { machine } }: StoreShard): number | undefined {
 }
 
 /**
- * Sends a token that identifies a new mark to each voter, and then proposes the mark. A replica
+ * Sends each voter a token that identifies a new mark, and then proposes the mark. A replica
  * computes a digest at this mark only if it holds the token. Tokens are kept only in memory, so a
- * replica that replays its log after a restart computes no digests for these old marks.
+ * restarted replica does not compute the digest again when it replays its log.
  *
  * Replicas on a different Quorate release are left out, because they may encode an equal state
  * differently. Replicas with a different definition of the store can still be compared, because

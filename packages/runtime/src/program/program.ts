@@ -46,8 +46,8 @@ export interface Program {
    * Whether commands and queries receive a context object as `this`. If false, `this` is the
    * `commands` or `queries` object.
    *
-   * Functions with a context may be nondeterministic. Their calls are therefore never written to
-   * the log to be run by every replica.
+   * Functions with a context may be nondeterministic. Such a command therefore runs on one host
+   * only, and the other replicas apply its logged changes.
    */
   readonly hasContext: boolean
   /** Validates a caller's arguments, and returns the arguments to pass to the function. */

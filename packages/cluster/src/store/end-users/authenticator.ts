@@ -16,8 +16,8 @@ const CONCURRENT_MAX = 1_024
 const USER_LENGTH_MAX = 256
 const LOG_EVERY_MS = 10_000
 /**
- * An `expiresAt` below this value was probably given in seconds by mistake, like the `exp` claim of
- * a JWT. Read as milliseconds, this value is a date in 1973.
+ * The lowest plausible `expiresAt`, a date in 1973. A lower value was probably given in seconds
+ * instead of milliseconds, like the `exp` claim of a JWT.
  */
 const SECONDS_BELOW = 1e11
 

@@ -1,5 +1,5 @@
-// The client side of `each`, which runs a query on every record in a key range. This file has its
-// options and types, and the iterator that fetches the results page by page.
+// The client side of `each`, which runs a query on every record in a key range. This file defines
+// the options and types of `each`, and the iterator that fetches the results page by page.
 import { abortError } from '@quorate/core'
 import type { CallOptions, KeyPart } from '@quorate/core'
 import { parsedValueOf } from '@quorate/runtime/internal'

@@ -7,8 +7,8 @@ import type { CallOptions, KeyPart } from '@quorate/core'
 /** The maximum number of keys in a page. */
 export const PAGE_KEYS_MAX = 1_000
 /**
- * The maximum number of keys that one page of `each` covers. The client's method `each` runs a
- * query on every key in a range.
+ * The maximum number of keys that `each` queries for one page. That client method runs a query on
+ * every key in a range.
  */
 export const EACH_KEYS_MAX = 4_096
 

@@ -169,9 +169,9 @@ async function permitted(
  * queried has the response `undefined`, but the first key is always queried.
  *
  * A shard limits the time and size of its reply, so it may answer only some of the keys that it was
- * sent. The work therefore proceeds in rounds. Each round asks the shards that hold the lowest keys
- * still without a response. The first rounds ask only a few shards, because the query may be slow
- * or its results may be large.
+ * sent. The work therefore proceeds in rounds. Each round asks the shards with the lowest
+ * unanswered keys. The first rounds ask only a few shards, because the query may be slow or its
+ * results may be large.
  */
 async function responsesTo(
   clock: Clock,

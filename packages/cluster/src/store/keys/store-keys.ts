@@ -71,9 +71,9 @@ export async function listPage(
 }
 
 /**
- * Merges two sorted pages. If a page has `next`, there are keys after `next` that were not fetched.
- * To avoid skipping those keys, the merged page does not go beyond the lower `next` of the two
- * pages.
+ * Merges two sorted pages. A page's `next` is the key at which fetching stopped, and is absent if
+ * no keys remain. The merged page does not go beyond the lower of the two `next` keys, because it
+ * could otherwise skip keys that were not fetched.
  */
 function merged(one: StoreKeysPage, other: StoreKeysPage, limit: number): StoreKeysPage {
   const [end] = [one.next, other.next].filter((next) => next !== undefined).sort()

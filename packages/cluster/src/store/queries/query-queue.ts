@@ -35,9 +35,9 @@ export class QueryQueue {
   readonly #clock: Clock
   readonly #send: Send
   /**
-   * The pending queries, grouped by user. After each page, the first user moves to the end. When
-   * queries are slow, a shard answers only the first few queries of a page. A user who always came
-   * first could therefore starve the other users.
+   * The pending queries, grouped by user. A page takes the groups in order, and the first group
+   * moves to the end after each page. Without this rotation, one user could starve the others,
+   * because a shard answers only the first few queries of a page when queries are slow.
    */
   readonly #queued = new Map<string, Set<Queued>>()
   #isSending = false

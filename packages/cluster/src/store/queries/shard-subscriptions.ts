@@ -54,8 +54,9 @@ interface Shared {
   response: string
   isStale: boolean
   /**
-   * The current run of the query, until it receives a response. `joined` lists the subscribers that
-   * were in `joining` when the run began. They can use its response as their first result.
+   * The run of the query that is still waiting for a response, if any. `joined` lists the
+   * subscribers that were in `joining` when the run began. The run's response will be their first
+   * result.
    */
   call?: { readonly query: string; readonly joined: readonly Subscriber[] } | undefined
   running: Promise<void> | undefined

@@ -26,9 +26,10 @@ export interface Watched<Result> {
   /** Aborted when the client closes. */
   readonly closed?: AbortSignal
   /**
-   * Called with a response that the iterator's consumer is still processing, when a newer response
-   * replaces it or the subscription fails. The old response stays in memory, but no longer counts
-   * against the subscription's memory limit. Use this callback to account for that memory.
+   * Called with a response that has become outdated while the iterator's consumer is still
+   * processing it. A response becomes outdated when a newer one arrives or the subscription fails.
+   * It stays in memory, but no longer counts against the subscription's memory limit. Use this
+   * callback to account for that memory.
    */
   readonly onOutdated?: ((response: string) => void) | undefined
   /** Combines the latest responses of all shards into the value that the iterator yields. */

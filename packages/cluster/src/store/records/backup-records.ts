@@ -10,9 +10,8 @@ import type { BackupContents } from '../../backup/verify.ts'
 import { RECORDS } from '../section-import.ts'
 
 /**
- * The `version` that a backup's manifest gives for a store with `perKey`. Such a store is normally
- * recognized by the record count in the backup. Backups of release 0.4.0 have no record count, so
- * there the store is recognized by this version.
+ * The `version` of a store with `perKey` in a backup's manifest. It identifies such stores in
+ * backups of release 0.4.0. Later backups also have a record count for each such store.
  */
 const UNCOUNTED_FORMAT = 3
 

@@ -28,9 +28,9 @@ export type RecordRequest =
       readonly after?: string | undefined
       readonly forEdit: boolean
       /**
-       * The version of the store's mapping of keys to shards when the export began. A reshard
-       * changes that mapping, so this version determines which shard `shard` refers to. The field
-       * is absent if the store had never been resharded.
+       * The routing version at the start of the export. Each step of a reshard increases this
+       * version and changes the list of shards. `shard` is an index into the list as it was at this
+       * version. The field is absent if the store had never been resharded.
        */
       readonly routing?: number | undefined
     }
@@ -59,8 +59,8 @@ interface RecordWrites {
   readonly outcomes: readonly WriteOutcome[]
   readonly growths: readonly (readonly [ShardId, bytes: number])[]
   /**
-   * The number of documents whose state is not empty, but shares no field with the store's `perKey`
-   * option. Such documents were probably exported from another store. Hosts of release 0.5.0 do not
+   * The number of documents whose state has fields, but none of the fields of the store's initial
+   * record. Such documents were probably exported from another store. Hosts of release 0.5.0 do not
    * send this count.
    */
   readonly unrelated?: number

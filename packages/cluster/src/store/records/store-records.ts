@@ -94,8 +94,8 @@ class RecordCall {
   async #write(request: Writes): Promise<RecordResponses['write']> {
     const { spec, cluster, exists } = this.#store
     // A `plan` request is the dry run of an import. If the store's shards do not exist yet, run it
-    // against an empty local state. Sending it to the shards would create them, and their number
-    // would then be set even if the imported file turned out to be invalid.
+    // against an empty local state. Sending it to the shards would create them. The number of
+    // shards would then be set even if the imported file turned out to be invalid.
     const isUnused = request.op === 'plan' && !(await exists(this.#left()))
     const empty = isUnused ? new ProgramMachine(spec.program, cluster.host.clock) : undefined
     const outcomes: WriteOutcome[] = []

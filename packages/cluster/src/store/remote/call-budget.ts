@@ -16,9 +16,8 @@ const CONTAINER_BYTES = 56
 const MEMBER_BYTES = 16
 const [BRACE, BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
 /**
- * The minimum time that a call must have left to run. A call that is still waiting for memory is
- * refused when only this much of its timeout remains. A call whose timeout is less than twice this
- * value is refused after half of its timeout.
+ * The part of a call's timeout that is reserved for running the call. At most half of the timeout
+ * is reserved. A call is refused if it is still waiting for memory when only this part remains.
  */
 const RUN_MS = 2_000
 

@@ -63,12 +63,12 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
    * The client's token. How you can pass it depends on the kind of port that you connect to.
    *
    * An end-user port (the host option `endUsers`) asks for the token after the client has
-   * connected. It works with a string, or with a function that returns a fresh token. The function
-   * runs for each new connection, and again before each token expires. If the function throws, the
-   * client retries.
+   * connected. For such a port, pass a string, or a function that returns a fresh token. The
+   * function runs for each new connection, and again before each token expires. If the function
+   * throws, the client retries.
    *
    * A listener with an `authenticate` function, such as `bearerTokens`, reads the token from the
-   * request that opens the connection. It works only with a string. `dialer` must then be a
+   * request that opens the connection. For such a listener, pass a string. `dialer` must then be a
    * `webSocketDialer` that sets neither an `authorization` header nor `protocols`. To send a token
    * to such a listener from a browser, use the `connectStore` of the package `quorate` instead.
    */
@@ -368,9 +368,10 @@ export function remoteHosts(
 }
 
 /**
- * Rethrows the error of a call. An older host rejects a feature that it lacks with `MALFORMED`, and
- * this function converts that error to `NOT_SUPPORTED`. The message "an unknown type" means that
- * the host lacks idempotency keys, and "an unknown kind" means that it lacks the method `each`.
+ * Rethrows the error of a call. An older host responds with `MALFORMED` if a call uses a feature
+ * that the host lacks. This function converts that error to `NOT_SUPPORTED`. The message "an
+ * unknown type" means that the host lacks idempotency keys, and "an unknown kind" means that it
+ * lacks the method `each`.
  */
 function explainOldHost(cause: QuorateError): never {
   const unknown = cause.code === 'MALFORMED' && /an unknown (type|kind)/.exec(cause.message)?.[1]

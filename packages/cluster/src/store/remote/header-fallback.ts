@@ -42,9 +42,9 @@ export function withHeaderFallback({
         const onClose = (reason: string): void => handlers.onClose(reason)
         const onFrame = (frame: Uint8Array): void => {
           needed ??= isTokenRequest(frame) ? bare : withHeader
-          // The port's first frame shows which dialer it needs, so remember that dialer for this
-          // address. However, remember nothing if an end-user port was reached with the header. The
-          // port itself needs no header, but a proxy in front of it might, so the right dialer is
+          // The port's first frame shows whether the port needs the header. Remember the matching
+          // dialer for this address, unless this attempt reached an end-user port with the header.
+          // Such a port needs no header, but a proxy in front of it might, so the right dialer is
           // still unknown.
           if (dialer === bare || needed === withHeader) known.set(address, needed)
           if (dialer === withHeader || needed === bare) return handlers.onFrame(frame)

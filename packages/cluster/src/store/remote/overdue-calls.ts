@@ -1,4 +1,4 @@
-// Avoids resending the request of a call when the client retries the call. An attempt can time out
+// Avoids sending the same request twice when the client retries a call. An attempt can time out
 // while its request is still pending on the connection. On a slow link, each resent copy would
 // queue behind the previous copy. A retry therefore waits for the response to the pending request
 // instead.
@@ -29,8 +29,8 @@ interface Call extends Attempts {
 export class OverdueCalls {
   readonly #clock: Clock
   /**
-   * The calls whose attempt has timed out, in the order of their timeouts. The map's keys come from
-   * `identityOf`.
+   * The calls whose attempt has timed out, in the order in which they timed out. The map's keys
+   * come from `identityOf`.
    */
   readonly #calls = new Map<string, Call>()
 

@@ -54,8 +54,8 @@ export class CommandLanes {
   readonly #routes: KeyRoutes
   readonly #open = new Map<ShardId, Lane>()
   /**
-   * The closed lanes, oldest shard first. After several reshards, more than one of these shards may
-   * have held the same key. A new command for that key must join the lane of the oldest such shard,
+   * The closed lanes, oldest shard first. After several reshards, a key may have belonged to more
+   * than one of their shards. A new command for that key must join the oldest matching lane,
    * because the key's earlier commands are held there.
    */
   #closed: readonly Lane[] = []

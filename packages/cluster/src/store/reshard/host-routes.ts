@@ -16,9 +16,9 @@ const RELEARN_MS = 1_000
 /**
  * Finds the shard for each key of one store.
  *
- * The shard map gives each shard a number that is unique in the cluster. Clients and this class use
- * that number only for shards that a reshard has added. They number the store's original shards
- * from 0 instead.
+ * Shards are numbered in two ways. The shard map gives every shard a cluster-wide number. Clients
+ * and this class number the store's original shards from 0, and use the cluster-wide number only
+ * for shards added by a reshard.
  */
 export class HostRoutes implements KeyRoutes {
   readonly clock: Clock

@@ -8,8 +8,9 @@ import type { Layouts } from '../../routing/layouts.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
 /**
- * The routes of one store, as a host or a remote client knows them. In these routes, the store's
- * original shards are numbered from 0. A shard that a reshard has added has a cluster-wide number.
+ * The routes of one store, as a host or a remote client knows them. The routes use two kinds of
+ * shard numbers. The store's original shards are numbered from 0. Shards created by a reshard have
+ * numbers that are unique in the whole cluster.
  */
 export interface KeyRoutes {
   readonly clock: Clock

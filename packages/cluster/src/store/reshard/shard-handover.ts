@@ -100,13 +100,12 @@ export class ShardHandover {
   }
 
   /**
-   * Completes an `own` entry after a forced recovery from the loss of a quorum. An `own` entry
-   * makes a new shard start serving. Its `copy` field identifies the attempt that copied the
-   * records, and is absent only after a forced recovery.
+   * Returns the entry to propose. Only an `own` entry, which makes a new shard start serving, may
+   * need a change. Its `declared` field holds the old shards' store version and initial state.
    *
-   * `declared` holds the store version and initial state that the old shards reported. A forced
-   * recovery may have lost the old shards' data, so a missing `declared` is then taken from this
-   * host's definition of the store.
+   * An `own` entry without `copy` follows a forced recovery from the loss of a quorum. The old
+   * shards may then have lost their data. If such an entry also lacks `declared`, this method fills
+   * in that field from this host's definition of the store.
    */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry

@@ -3,7 +3,7 @@
 //
 // A store's definition does not list its outcome commands, so they are found in two ways. At
 // startup, the source code of the commands is searched for string literals after `done:` and
-// `failed:`. An outcome command that this search misses is found when one of its tasks starts.
+// `failed:`. Later, each task's outcome commands are checked when the task starts.
 import type { Logger } from '@quorate/core'
 import type { StoreSpec } from '../spec.ts'
 

@@ -18,9 +18,9 @@ export interface TaskContext {
    * A UUID that is the same in all attempts of the task. Pass it to the service that the task
    * calls, so that the service can recognize a retry.
    *
-   * Restoring a backup can make tasks and timers run again. A restored task keeps its UUID. A
-   * restored timer, or a restored task's `done` or `failed` command, may also start a task a second
-   * time. That task gets the same UUID as the first time, if its arguments are the same.
+   * Restoring a backup can make tasks and timers run again. A restored task keeps its UUID. The
+   * command of a restored timer may also start a task for a second time, and so may a `done` or
+   * `failed` command. If the arguments are the same, the task gets the same UUID both times.
    */
   readonly idempotencyKey: string
   /**

@@ -56,9 +56,9 @@ export interface TimerAdmin {
   /** Deletes a waiting or failed timer, and resolves with whether it existed. */
   cancel(timer: TimerRef, timeoutMs: number): Promise<boolean>
   /**
-   * Retries or dismisses one page of failures. A caller that passes each page's `next` as the
-   * following `after` handles each failure only once, even if a retried timer or task fails again
-   * in the meantime.
+   * Retries or dismisses one page of failures. To continue, pass the result's `next` as
+   * `filter.after`. Each failure is then handled only once, even if a retried timer or task fails
+   * again in the meantime.
    */
   resolve(action: FailureAction, filter: TimerFilter, timeoutMs: number): Promise<ResolvedPage>
 }

@@ -15,8 +15,8 @@ import {
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
 /**
- * A page ends with the row that takes its size above this many characters. The size counts the id
- * and key of each row, and also the cause, arguments and result of each timer or task that failed.
+ * The size limit of a page, in characters. Only the last row may take a page over the limit. The
+ * size counts each row's id and key, plus the cause, arguments and result of a failed row.
  */
 const IDS_LENGTH_MAX = 65_536
 
@@ -64,7 +64,7 @@ export async function listShardTimers(
 /**
  * Cancels a timer or task. The cancellation is submitted like a command, so that it shares a log
  * entry with a batch of commands. A separate entry would take effect only if the state had not
- * changed since the entry was prepared. On a busy shard, a batch would always change it first.
+ * changed since the entry was prepared. On a busy shard, the state would always have changed.
  */
 export async function cancelShardTimer(
   program: Pick<ProgramReplica, 'submit'>,

@@ -40,8 +40,8 @@ export interface StoreTimer {
    */
   readonly args?: readonly unknown[] | undefined
   /**
-   * The result that a task passed to its `done` command, or the error that it passed to its
-   * `failed` command. Present only if that command has thrown.
+   * The task's result or error. Present only if the task's `done` command (which receives the
+   * result) or `failed` command (which receives the error) has thrown.
    */
   readonly result?: unknown
 }

@@ -65,9 +65,9 @@ export interface PerKeyClient<Commands, Queries> {
  * The client type that functions such as `hostStore` return for a {@link PerKeyDefinition}. It is
  * normally a {@link PerKeyClient}.
  *
- * Those functions have an overload for `PerKeyDefinition`, and a definition of type `any` also
- * matches that overload. Such a definition gets a `StoreClient` instead, for compatibility with
- * code written for release 0.3.0.
+ * A definition of type `any` also matches the `PerKeyDefinition` overload of those functions. For
+ * `any`, this type is a `StoreClient` instead, for compatibility with code written for release
+ * 0.3.0.
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name

@@ -73,9 +73,9 @@ export interface TaskStarter<Commands = Unchecked, Tasks = Unchecked> {
    * Starts a task, and returns its id. A host runs the task's asynchronous function after this
    * command has been committed.
    *
-   * The function runs at least once. The command named in `options.done` receives the function's
-   * result, or the command named in `options.failed` receives its final error. That command takes
-   * effect exactly once.
+   * The function runs at least once. If the task succeeds, the command named in `options.done`
+   * receives the result. If the task fails, the command named in `options.failed` receives the
+   * final error. The `done` or `failed` command takes effect exactly once.
    */
   task<
     Name extends keyof Declared<Tasks>,

@@ -67,7 +67,7 @@ export type InferNames<Name extends PropertyKey> = [Name] extends [unknown]
 // To infer `Commands`, the compiler evaluates the return type of each command. If a return value
 // uses `this`, and the type of `this` depends on `Commands`, the inference is circular and fails.
 //
-// The compiler uses the first `ThisType` that it can resolve. The first of the two is the exact
+// The compiler skips a `ThisType` that it cannot resolve yet. The first `ThisType` is the exact
 // type of `this`, and depends on `Commands`. It is wrapped in a conditional type, so it resolves
 // only after inference. During inference, the compiler therefore uses the second `ThisType`. That
 // one has the names of the commands but not their parameters, so it does not depend on `Commands`.
@@ -186,7 +186,7 @@ export interface StoreDeclaration<
    */
   readonly migrationDefaults?: 'before' | 'after' | undefined
   /**
-   * The maximum number of records on one host for which a migration may throw. Requires `perKey`.
+   * How many records may fail their migration on one host. Requires `perKey`.
    *
    * Each host first tries the migration on copies of its records. If the migration throws for more
    * records than this limit, the deployment stops.

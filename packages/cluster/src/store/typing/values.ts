@@ -2,9 +2,9 @@
 // them.
 
 /**
- * Produces a readable compile error. If one of the checking types finds a mistake in a store's
- * definition, it makes `Mistake` the expected type at that place. The value in the definition does
- * not match that type, so the compiler reports an error that includes `Message`.
+ * Produces a readable compile error. Types such as `AsJson` use `Mistake` as the expected type of
+ * an invalid value in a store's definition. The value does not match `Mistake`, so the compiler
+ * reports an error that includes `Message`.
  *
  * @internal
  */
@@ -29,9 +29,9 @@ type Primitive = string | number | boolean | null | undefined | void
  * A plain recursive `Json` union cannot replace this type. Such a union rejects values whose type
  * is an interface, because an interface has no implicit index signature.
  *
- * This type, `QueryState` and `QueryResult` handle arrays separately from objects. The compiler
- * evaluates a mapped type over an array eagerly, and for a recursive type that evaluation would
- * never end.
+ * Arrays are handled separately from objects, here and in `QueryState` and `QueryResult`. The
+ * compiler evaluates a mapped type over an array eagerly, and for a recursive type that evaluation
+ * would never end.
  *
  * @internal
  */

@@ -50,9 +50,9 @@ export class BatchWrites {
 
   /**
    * Calls `write` with a draft, which is a proxy that records changes. The draft covers the scope
-   * of `key`. A scope is the state and timers of one record in a store with `perKey`, and of the
-   * whole shard otherwise. Returns whether anything changed. If this method throws, the caller must
-   * call `rollBack`.
+   * of `key`. In a store with `perKey`, the scope is one record's state and timers. Otherwise it is
+   * the whole shard. Returns whether anything changed. If this method throws, the caller must call
+   * `rollBack`.
    *
    * @param key - selects the record in a store with `perKey`
    * @param guardsAssigned - whether `write` runs a function of the application; see {@link Draft}

@@ -187,10 +187,10 @@ export class Batch {
   }
 
   /**
-   * Ends the least recently used sessions of a user who has too many stored responses, and returns
-   * their ids. A response is stored until the client acknowledges it. Without a limit for each
-   * user, a user who never acknowledges responses could fill the session table and evict all other
-   * users' sessions.
+   * Ends a user's least recently used sessions if the user has too many stored responses. Returns
+   * the ids of the ended sessions. A response is stored until the client acknowledges it. Without a
+   * limit for each user, a user who never acknowledges responses could fill the session table and
+   * evict all other users' sessions.
    */
   #endExcess(user: string): readonly string[] {
     const known = this.#ended.get(user)

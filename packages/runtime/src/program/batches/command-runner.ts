@@ -46,8 +46,8 @@ export class CommandRunner {
   readonly #randomIdentities: Identities
   readonly outcomes: Outcome[] = []
   /**
-   * The keys whose records this batch has tried to migrate before firing a timer. A migration can
-   * change a record's timers, so the due timers of these keys wait for the next batch.
+   * The keys whose due timers must wait for the next batch. A key is added when this batch tries to
+   * migrate its record, because a migration can change the record's timers.
    */
   readonly deferredKeys: Set<string | undefined> = new Set()
   /**
@@ -99,8 +99,8 @@ export class CommandRunner {
    * Throws only if the command needs the cluster time, and that time is unknown.
    *
    * @param freed - the bytes that the command may add without a quota check
-   * @param receiptBytes - returns the number of bytes that are needed to store the given response
-   *   for retries with the call's idempotency key
+   * @param receiptBytes - returns the bytes needed to store a response under the call's idempotency
+   *   key
    */
   invoke(
     kind: CommandKind,
@@ -194,9 +194,9 @@ export class CommandRunner {
   }
 
   /**
-   * Calls `change`, which must not run a function of the application. This method undoes the writes
-   * of `change` and throws if `change` throws, or if `needsQuota` is set and the writes exceed the
-   * quota.
+   * Calls `change`, which must not run a function of the application. If `change` throws, this
+   * method undoes its writes and rethrows. With `needsQuota`, it also undoes the writes and throws
+   * if they exceed the quota.
    */
   atomically(needsQuota: boolean, change: () => void): void {
     const before = this.writes.savepoint()
@@ -234,9 +234,9 @@ export class CommandRunner {
   }
 
   /**
-   * Runs code of the application. If the code calls `this.now()` while the cluster time is unknown,
-   * that call throws. This method rethrows that error even if the code has caught it, so that the
-   * code is run again later.
+   * Runs code of the application. `this.now()` throws in that code while the cluster time is
+   * unknown. Even if the code catches the error, this method rethrows it, so that the code runs
+   * again later.
    */
   #guarded<T>(code: () => T): T {
     const result = code()

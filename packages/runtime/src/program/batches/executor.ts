@@ -104,9 +104,9 @@ export class Executor {
    */
   #isTurnOfRequests = false
   /**
-   * `slow.blockedAtMs` is the last time that a slow function blocked this host. This field holds
-   * the value that it had when this replica last caught up with the log. If `slow.blockedAtMs` has
-   * increased since then, the local state may be stale.
+   * The value of `slow.blockedAtMs` when this replica last caught up with the log.
+   * `slow.blockedAtMs` is the last time that a slow function blocked this host. If it is later than
+   * this field, the local state may be stale.
    */
   #caughtUpAfterMs = -Infinity
 
@@ -315,8 +315,8 @@ export class Executor {
         this.#perform(round, round.running[0])
       round.batch.undo()
     })
-    // A failed disk read looks like an error thrown by the function that caused the read. Throw
-    // here, so that this error is never logged as the function's response.
+    // If a disk read has failed, throw instead of returning the batch. The read's error could
+    // otherwise be replicated as a command's response, as if the command itself had thrown it.
     machine.records.checkSound()
     return round
   }
@@ -346,8 +346,8 @@ export class Executor {
       for (let at = job.results.length; at < job.requests.length; at++) {
         results.push(this.#resultOf(round, job, at))
         if (round.running?.[0].type === 'migrate' && isFull(0.5)) {
-          // Commands must not wait behind background migrations, so skip the rest of this job. The
-          // background job (`RecordSweep`) will request the skipped migrations again.
+          // Commands must not wait behind background migrations, so skip the rest of this job.
+          // `RecordSweep` will request the skipped migrations again.
           while (job.results.length + results.length < job.requests.length)
             results.push(NOT_MIGRATED)
           if (!isFull(1)) break

@@ -10,9 +10,10 @@
 // therefore lists the gaps. The host then closes each gap: it ensures that the abandoned command
 // can no longer run.
 //
-// Each request also carries the floor, which is the lowest sequence number that the client still
-// waits for. The host also closes all gaps below the floor. Relying on the floor alone would be
-// slow, because the floor cannot pass a gap until all earlier commands have ended.
+// The client numbers its commands in sequence, across all keys. Each request carries the floor,
+// which is the lowest sequence number of any pending command. The host also closes all gaps below
+// the floor. Relying on the floor alone would be slow, because the floor rises above a gap only
+// after all earlier commands have ended, including those to other keys.
 
 /**
  * The maximum number of gaps that one command can list. A command with more gaps waits until the

@@ -70,9 +70,9 @@ export interface CallRequest extends Invocation {
    */
   readonly after?: number | undefined
   /**
-   * The sequence numbers of earlier commands to the same key that the client has abandoned without
-   * a response. The last of them is `after`. The host ensures that these commands can no longer
-   * run. Release 0.5.0 ignores this field and waits for `after`.
+   * The sequence numbers of earlier, abandoned commands to the same key. The client got no response
+   * to them, and the host ensures that they can no longer run. The last number equals the field
+   * `after`. Release 0.5.0 ignores `skips`, and waits for the command that `after` names.
    */
   readonly skips?: readonly number[] | undefined
   /** If `skips` is set, the sequence number of the call to wait for instead of `after`. */
@@ -93,9 +93,8 @@ export interface CallRequest extends Invocation {
    */
   readonly idempotencyKey?: string | undefined
   /**
-   * The maximum number of bytes that the user may store in the shard. If this field is set, the
-   * call also cannot use the part of the host's storage quota that is reserved for callers without
-   * a limit.
+   * The maximum number of bytes that the user may store in the shard. Part of the host's storage
+   * quota is reserved for calls without this field.
    */
   readonly bytesMax?: number | undefined
 }
@@ -248,8 +247,8 @@ export function errorResponse(thrown: unknown): string {
 }
 
 /**
- * Whether Node raised the error, or the error reports that a function was stopped before it
- * finished. The error's `code` alone cannot show this, because applications use similar codes.
+ * Returns true for an error from Node, and for the error of a function that was stopped before it
+ * finished. Checking `code` alone is not enough, because applications use similar codes.
  */
 function isFromPlatform(thrown: unknown): boolean {
   try {

@@ -7,9 +7,9 @@ import { EARLY, EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
 /**
- * The placeholder lines that a reply has in place of a missing response. They mean that the request
- * has not run, or that its outcome is unknown. The client resends such a request in a message of
- * its own.
+ * Placeholders for a missing response in a reply. `notRun` means that the request has not run, and
+ * `unknown` means that it may have run. In both cases, the client resends the request in a separate
+ * message.
  */
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 

@@ -1,10 +1,11 @@
-// Decides whether a command that has refused a task's call runs again when the task is retried.
+// Decides whether the next attempt of a task gets a command's saved error, or runs the command
+// again.
 //
 // A task can call a store's command with an idempotency key. If the command refuses the call by
-// throwing, the store keeps that error and normally returns it to retries. Running the command
-// again would be safe for the store, because a refused command has changed nothing. However, a task
-// may have caught the error and acted on it, for example by refunding a payment. Such a task must
-// get the same error in every attempt.
+// throwing, the store saves that error and normally returns it to every later call with that key.
+// Running the command again would be safe for the store, because a refused command has changed
+// nothing. However, a task may have caught the error and acted on it, for example by refunding a
+// payment. Such a task must get the same error in every attempt.
 //
 // The command therefore runs again only if the task had no time to act on the error. This means
 // that the task failed immediately: before it called a store again or could have awaited any I/O.

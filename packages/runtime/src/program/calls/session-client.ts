@@ -26,8 +26,8 @@ export interface SessionChannel {
   readonly clock: Clock
   readonly random: Random
   /**
-   * The application's initial state. A group needs it only if all of its replicas run the commands
-   * from the log, as in release 0.2.0.
+   * The application's initial state. A group needs it only if the group works as in release 0.2.0,
+   * where every replica runs the commands from the log.
    */
   readonly initial: object
   /**
@@ -216,9 +216,10 @@ export class SessionClient {
       // If the command is refused again although it has no pending predecessor, fail this attempt
       // instead of resending in a tight loop.
       //
-      // This can happen if the client has abandoned the predecessor. The request says so (`skips`),
-      // but a host of release 0.5.0 ignores that field. It refuses the command until the floor is
-      // above the predecessor, and pending commands to other keys can keep the floor from rising.
+      // This can happen if the client has abandoned the predecessor. The request lists abandoned
+      // calls in `skips`, but a host of release 0.5.0 ignores that field. Such a host refuses the
+      // command until the floor is above the predecessor's sequence number. Pending commands to
+      // other keys can keep the floor from rising.
       if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
       return this.#attempt(command, left, true)
     }

@@ -42,8 +42,8 @@ export interface Failure {
 export type Outcome = Omit<Failure, 'failure'> & { readonly failure: string | undefined }
 
 /**
- * The rate limit of log messages for each function and log level: until when further messages are
- * suppressed, and how many have been suppressed so far.
+ * The state of the log's rate limit, with one entry per function and log level. Messages are
+ * suppressed until `untilMs`, and `suppressed` counts those messages.
  */
 type Pauses = Map<string, { readonly untilMs: number; suppressed: number }>
 

@@ -27,20 +27,16 @@ import type { Member } from './snapshot-rows.ts'
 
 /** The maximum number of rows that one range read returns. */
 const PAGE_ROWS = 512
-/**
- * The value to store in a row of the table `derived` if the row's key holds all the information.
- */
+/** A placeholder value for rows of the table `derived` that need only a key. */
 export const MARK: Uint8Array = /* @__PURE__ */ Uint8Array.of(46)
 /**
- * No call to the store can save an id longer than this, but a call can look up an id of any length.
- * A lookup of a longer id must return early, because the encoding of database keys has a length
- * limit.
+ * An upper bound on the length of a stored id. A caller can still look up a longer id. Such a
+ * lookup must return early, because the encoding of database keys has a length limit.
  */
 const ID_LENGTH_MAX = 8_192
 /**
- * Each value in `#keys` is one of these two characters, followed by the position. An id is unlisted
- * if the application has deleted its record, but the record remains to hold its tasks. All other
- * ids are listed.
+ * The prefixes of the values in `#keys`. Each value is a prefix followed by a position. `UNLISTED`
+ * marks the id of a deleted record that is kept only to hold its tasks. All other ids are `LISTED`.
  */
 const [LISTED, UNLISTED] = ['+', '-']
 

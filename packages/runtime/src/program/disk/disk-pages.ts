@@ -51,8 +51,8 @@ export function deletePages(
 }
 
 /**
- * Pages are stored outside the shard's own key prefix, because a commit deletes everything under
- * that prefix except the shard's current tables.
+ * Returns the key prefix of a shard's pages. It lies outside the shard's own prefix, because a
+ * commit deletes everything under the shard's prefix except the current tables.
  */
 function pagesPrefix({ prefix }: Pick<Records, 'prefix'>): string {
   return `staged/${prefix}`

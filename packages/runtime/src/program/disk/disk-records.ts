@@ -110,9 +110,9 @@ export class DiskRecords extends RecordIndex {
    */
   #loading: { horizon: RawKey | undefined } | undefined
   /**
-   * The keys of the records whose timers the last load has added to the queues. These records are
-   * not evicted while they have timers. Otherwise a small cache could evict and reload them
-   * endlessly before their timers fire.
+   * The keys of the records that the last load of due timers found. These records are not evicted
+   * while they have timers. Otherwise a small cache could evict and reload them endlessly before
+   * their timers fire.
    */
   #loaded: ReadonlySet<string> = new Set()
   /**
@@ -247,7 +247,7 @@ export class DiskRecords extends RecordIndex {
 
   /**
    * Initializes this object from the tables that an earlier process has written. It reads only the
-   * pinned records and, if migrations of records have failed, one such record as an example.
+   * pinned records, and one example of a record whose migration has failed, if there is any.
    */
   async open({ size, versions, failed, timers, fits }: SavedRecords): Promise<void> {
     this.size = size
@@ -398,8 +398,8 @@ export class DiskRecords extends RecordIndex {
     if (isPinned(slot)) this.#pinnedBytes += slot.bytes
     const isUnfit = this.#isUnfit(record)
     if (isUnfit) this.#unfitWrites++
-    // Reset `#fits` if the record does not fit this host's program. Also reset it if it names a
-    // different program, because this host cannot check the record against that program.
+    // Reset `#fits` if the record does not fit this host's program. Also reset `#fits` if it holds
+    // another program's signature, because this host cannot check the record against that program.
     if (isUnfit || this.#fits !== this.#signature) this.#fits = undefined
   }
 
@@ -441,10 +441,11 @@ function hasTimers(record: StoredRecord | undefined): boolean {
 }
 
 /**
- * Returns the index key that causes a record to be loaded into the queues. A record that has only
- * ordinary timers is listed in {@link DUE}, and is loaded when its first timer is due. A record
- * that has tasks, failures or a timer with an `overdraft` (a task result stored beyond the quota)
- * is listed in {@link PINNED}, and is loaded at startup.
+ * Returns the record's index key in {@link DUE} or {@link PINNED}, if it needs one. The index
+ * determines when the record is loaded into the queues. A record that has only ordinary timers is
+ * listed in {@link DUE}, and is loaded when its first timer is due. A record that has tasks,
+ * failures or a timer with an `overdraft` (a task result stored beyond the quota) is listed in
+ * {@link PINNED}, and is loaded at startup.
  *
  * A record whose migration has failed is not listed in {@link DUE}. Its timers cannot fire until a
  * change repairs the record, and applying that change loads the record into the queues.

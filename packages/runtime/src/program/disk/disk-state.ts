@@ -7,8 +7,8 @@
 // The records are stored in a set of tables called a generation, and the root names the current
 // generation. Restoring a snapshot fills a new generation.
 //
-// A backup is restored differently from a snapshot: it is first uploaded through the log in pages,
-// which are kept in the database. These uploads are numbered in ascending order.
+// A restore from a backup begins with an upload: the backup is sent through the log in pieces
+// called pages, which are kept in the database. Each upload gets a higher number than the last.
 import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
@@ -46,8 +46,8 @@ const BACKLOG_MAX = 4
 const SLICE_BYTES = 32_768
 
 /**
- * The root has two parts, and this is the first. The second part is a snapshot of the state machine
- * without the data that is stored in tables.
+ * The first of the root's two parts. The second part is a snapshot of the state machine without the
+ * data that is stored in tables.
  */
 interface Saved {
   readonly index: LogIndex
@@ -95,8 +95,8 @@ export class DiskState implements StateStorage {
   #generations: DiskMembers[] = []
   /**
    * The data that must be kept for the last snapshot. `captures` are point-in-time views of the
-   * tables. `pages` is the number of the backup upload whose pages the snapshot includes. This
-   * class must release that data, because a snapshot that nobody reads never runs its own cleanup.
+   * tables. `pages` identifies the backup upload that the snapshot includes. This class must
+   * release the data, because a snapshot runs its own cleanup only if it is read.
    */
   #snapshot: { readonly captures: readonly DiskCapture[]; readonly pages: number } | undefined
   #lastPages = 0

@@ -16,8 +16,8 @@ export class FailedOnDisk implements FailedRecords {
   readonly #members: DiskMembers
   readonly #recordOf: (key: string) => StoredRecord | undefined
   /**
-   * The key of an example that has been removed. It is set only until `replaceExample` starts the
-   * search for a new example.
+   * The key of the previous example, which `delete` has removed. `replaceExample` starts its search
+   * at this key, and clears this field.
    */
   #removed: string | undefined
   /** Counts the searches for an example, so that a search can stop once a newer one has begun. */

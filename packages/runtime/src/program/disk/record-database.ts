@@ -63,8 +63,8 @@ export class RecordDatabase {
   }
 
   /**
-   * Deletes the backup pages of all shards of a store. These pages are the pieces of a backup that
-   * a shard writes to the database while it is being restored.
+   * Deletes the backup pages of all shards of a store. A page is a chunk of an uploaded backup.
+   * Shards keep these pages in the database during a restore.
    */
   deletePages(prefix: string): Promise<void> {
     return deletePages({ database: this.checked, prefix: `${prefix}/` })

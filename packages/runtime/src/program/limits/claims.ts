@@ -30,9 +30,9 @@ export function claimOf({ ledger }: ProgramMachine): StoredClaim | undefined {
 }
 
 /**
- * Returns the name and host of a slow function whose work would be lost if the group's state
- * changed. This host learns of such a function from a claim, or from a message that the function's
- * host sends while the function runs (see `slow-functions.ts`).
+ * Returns the name and host of the slow function that the group is waiting for, if any. A change of
+ * the group's state would invalidate that function's work. This host learns of the function from a
+ * claim, or from a message sent by the function's host (see `slow-functions.ts`).
  */
 export function holderOf({
   machine,

@@ -14,9 +14,8 @@ import { FAILURES_ID, failureLogIn, newFailureLog } from '../store/timers/stored
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 
 /**
- * The maximum number of stored interruptions. The oldest is dropped when this many newer ones have
- * been stored. Each of them takes a host failure, and host failures are rare. By then, the function
- * of the oldest interruption has long ended.
+ * The maximum number of stored interruptions. Beyond this number, the oldest is dropped. Host
+ * failures are rare, so a dropped interruption belongs to a function that ended long ago.
  */
 const INTERRUPTIONS_MAX = 32
 

@@ -204,9 +204,9 @@ export class SlowFunctions {
   }
 
   /**
-   * An `each` query runs separately on many records. Returns the runs of this query that were
-   * stopped at their time limit, and the runs that other hosts have reported. The reported runs are
-   * included so that the caller can check whether a host has failed during one of them.
+   * Returns the known runs of an `each` query, which runs once per record. A run is known if it was
+   * stopped at its time limit, or if another host has reported it. The caller can check whether a
+   * host has failed during a reported run.
    */
   recordRunsOf({ id, store }: Run): Run[] {
     const runs = [...this.#stops.values()].map(({ run }) => run).concat([...this.#remote.values()])
@@ -234,8 +234,9 @@ export class SlowFunctions {
   }
 
   /**
-   * Whether a function of this name has just blocked this host. If so, the calls that queued up
-   * here in the meantime may have been retried on a new leader, which may already be starting them.
+   * Whether a function of this name has just blocked this host. Calls have queued up here during
+   * that time. Their clients may have retried them, so a new leader may already be starting the
+   * same calls.
    */
   hasJustRun({ store, name }: Run): boolean {
     const isSame = this.#blocker?.name === name && this.#blocker.store === store
@@ -245,7 +246,7 @@ export class SlowFunctions {
   /**
    * Whether this host must postpone a function. There are two cases:
    *
-   * - Another host has recently reported a run for the same client call of a query.
+   * - The function is a query, and another host has recently reported a run with the same `call`.
    * - Another host is running a function of the same name, so the function would probably block
    *   this host too. That run counts only if it has lasted `BLOCKING_MS`, belongs to the same
    *   group, or is a migration.
@@ -261,8 +262,8 @@ export class SlowFunctions {
   }
 
   /**
-   * Returns the slow function on another host whose work would be lost if the group's state changed
-   * from `revision`.
+   * Returns another host's slow command or migration that needs the group's state to stay at
+   * `revision`. If the state changed, the work of that function would be lost.
    */
   holderOf(group: GroupId, revision: LogIndex): RemoteRun | undefined {
     const waitMs = { running: SILENCE_MS, returned: GRACE_MS, stopped: 0 }
@@ -296,9 +297,9 @@ export class SlowFunctions {
   }
 
   /**
-   * Reads the last notice that this host wrote to disk about its own work before it restarted. If a
-   * command was running when the process ended, the notice is treated as if it came from another
-   * host that has failed.
+   * Reads this host's own last notice, which was saved to disk before the restart. If a command was
+   * running when the process ended, the notice is treated as if it came from another host that has
+   * failed.
    */
   #recall(notice: string | undefined): void {
     try {

@@ -31,9 +31,9 @@ export function timeLimitsOf(options: TimeLimitOptions): TimeLimits {
 }
 
 /**
- * Returns the name of the lower of the two limits, which applies to the migration of one record.
- * `migrationTimeoutMs` alone is not enough. Its default of an hour is meant for migrating a whole
- * state, and a single record must not block its shard for that long.
+ * Returns the name of the limit for migrating one record. It is the lower of the two limits. The
+ * default `migrationTimeoutMs` of an hour is meant for migrating a whole state, and a single record
+ * must not block its shard for that long.
  */
 export function recordLimitOf({
   functionTimeoutMs,

@@ -16,10 +16,10 @@ export interface ProgramEnvironment {
   /** The fields that identify the group in log messages. */
   readonly logFields: LogFields
   /**
-   * In release 0.2.0, every replica runs each command. A group that still works this way is
-   * normally upgraded in the background, so that one host runs each command and only the effects
-   * are replicated. This flag disables the background upgrade. The group then switches only when it
-   * gets a request through the `replicate` API.
+   * Disables the background upgrade from the replication scheme of release 0.2.0. In that release,
+   * every replica runs each command. After the upgrade, one host runs each command and only the
+   * effects are replicated. With this flag, the group is upgraded only when it gets a request
+   * through the `replicate` API.
    */
   readonly keepsReplaying?: boolean
   /** The names of the tasks that this host implements. */
@@ -46,9 +46,9 @@ export interface ProgramEnvironment {
    */
   checkGrowth?(bytes: number, isLimitedUser?: boolean): void
   /**
-   * Like `checkGrowth`, but for a command that a timer runs, or that receives a task's outcome.
-   * These commands may exceed the quota slightly, so that pending timers and tasks can finish when
-   * the host's quota is full.
+   * Like `checkGrowth`, but for a timer's command, or a task's `done` or `failed` command. These
+   * commands may exceed the quota slightly, so that pending timers and tasks can finish when the
+   * host's quota is full.
    */
   checkOutcomeGrowth?(bytes: number): void
   /**

@@ -45,9 +45,8 @@ export interface Report {
   /** Whether the member's host is still catching up with its logs, as after a restart. */
   readonly isBehind?: boolean | undefined
   /**
-   * The older version that the member counts as running when the group decides whether to migrate.
-   * It is set until the member has passed its trial, a dry run of the migration on copies of its
-   * records.
+   * An older version that replaces `version` when the group decides whether to migrate. It is set
+   * until the member has passed its trial, a dry run of the migration on copies of its records.
    */
   readonly heldAt?: number | undefined
   /** The error of the member's migration, if the migration has failed. */

@@ -1,6 +1,6 @@
-// One replica of a program (the application's commands, queries and initial state). The replica
-// routes commands and queries to a host whose program has the same version as the state. It also
-// runs the background work: timers, migrations and the upgrade from release 0.2.0.
+// One replica of a program. A program is the application's commands, queries and initial state. The
+// replica routes commands and queries to a host whose program has the same version as the state. It
+// also runs the background work: timers, migrations and the upgrade from release 0.2.0.
 //
 // A group of replicas replicates commands in one of two ways. Normally, one host runs a command and
 // logs its "effects" (its changes and its response), and all replicas apply them. With "replay",
@@ -212,8 +212,8 @@ export class ProgramReplica {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
     if (machine.handover !== undefined) return this.#execute(requests, options)
-    // Parsed requests take much memory, and only the queue of this host's executor limits that
-    // memory. If the requests might wait elsewhere or go to another host, drop their parsed form.
+    // Drop the parsed requests if they might wait outside this host's executor, or go to another
+    // host. They take much memory, and only the executor's queue limits that memory.
     if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
@@ -437,9 +437,8 @@ export class ProgramReplica {
       ({ version, isBehind }) => version === sought && isBehind !== true,
     )
     await catchUp(this.#context, BACKGROUND)
-    // If the state's version has changed during the catch-up, search again. `survey` may have ended
-    // at the first suitable report, and that report came from a member that runs the previous
-    // version.
+    // If the state's version has changed during the catch-up, search again. The survey may have
+    // stopped as soon as it found a member that runs the previous version.
     if (sought > 0 && this.machine.version !== sought) return this.#findDelegate()
     const version = this.machine.version || approvedVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]
@@ -479,9 +478,9 @@ export class ProgramReplica {
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
-    // Followers also load due timers from disk, because a load updates the earliest due time of the
-    // timers on disk. Otherwise that time would stay in the past after the leader has fired them,
-    // and they would seem overdue. An error can be ignored here: a failed load stops the replica.
+    // Followers also load due timers from disk. A replica remembers when its earliest timer on disk
+    // is due, and a load updates that time. Without the load, timers that the leader has already
+    // fired would seem overdue. An error can be ignored here: a failed load stops the replica.
     if (nextAt <= nowMs) this.machine.loadDue(nowMs).catch(ignore)
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }

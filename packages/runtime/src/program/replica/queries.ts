@@ -35,10 +35,9 @@ const PAGE_MS_MAX = 10
  */
 const EACH_MS_MAX = 2
 /**
- * If a query takes at least this long, its response is sent to the hosts of the other replicas. The
- * watchdog reports a slow query to those hosts, and they then wait for its response (see
- * `slow-functions.ts`). This value must be less than the delay of the watchdog's report. Otherwise
- * the hosts could wait for a response that is never sent.
+ * The running time from which a query's response is sent to the hosts of the other replicas. It
+ * must be less than the time after which the watchdog reports a slow query to those hosts (see
+ * `slow-functions.ts`). After such a report, the hosts wait for the response, so it must be sent.
  */
 const SHARED_FROM_MS = 150
 /** A query's text serves as its id up to this length. A longer text is replaced by a checksum. */
@@ -164,12 +163,13 @@ export class Queries {
   }
 
   /**
-   * Returns a function that gives the error response for a key on which the query must not run.
+   * Returns a function that checks one key of an `each` query. The function returns an error
+   * response if the key is refused, and `undefined` if the query may run on it.
    *
-   * A key is refused if, on that key's record, the watchdog stopped the query or a host failed
-   * while running the query. The later keys in the requesting host's list are refused too, in every
-   * shard. Otherwise a query that loops forever on many records would block a host once for each
-   * shard.
+   * A key is refused if an earlier run of the query on its record was stopped by the watchdog or
+   * interrupted by a host failure. All later keys in the requesting host's list are refused too, in
+   * every shard. Otherwise a query that loops forever on many records would block a host once for
+   * each shard.
    *
    * The application never sees the errors of those later keys, because the requesting host discards
    * all responses after the earliest error.

@@ -14,9 +14,9 @@ import { catchUp, declare } from '../batches/proposer.ts'
 
 /**
  * Resolves with a host that prevents the switch to effects, or with `undefined` if there is none. A
- * host of release 0.2.0 always prevents the switch. A host that does not respond might run that
- * release, but it prevents the switch only if the group has already replayed commands. A new group
- * ignores unresponsive hosts, so that one stopped host cannot force it to use replay.
+ * host of release 0.2.0 always prevents the switch. An unresponsive host might run that release, so
+ * it prevents the switch too if the group has already replayed commands. A new group ignores
+ * unresponsive hosts, so that one stopped host cannot force the group to use replay.
  */
 export async function blockingHost(context: ProgramContext): Promise<NodeId | undefined> {
   const { host, replica, machine, candidates } = context

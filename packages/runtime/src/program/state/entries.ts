@@ -1,6 +1,6 @@
-// The format of the log entries of a program (the application's commands, queries and initial
-// state). One host runs a batch of commands and writes their effects, such as state changes and
-// responses, to the log. All replicas then apply those effects (ADR 76).
+// The format of a program's log entries. A program is the application's commands, queries and
+// initial state. One host runs a batch of commands and writes their effects, such as state changes
+// and responses, to the log. All replicas then apply those effects (ADR 76).
 //
 // The effects are encoded as lines of text. Each line is a JSON array of steps, and each step is
 // one effect. The text is split into pages, and each page fits into one log entry. An entry
@@ -24,9 +24,9 @@ export type Step =
   | readonly [type: 'version', version: number, initial: object]
 
 /**
- * Declares a program's version and initial state. After a shard's first declaration, its log holds
- * the effects of commands instead of the commands themselves. A later declaration extends the state
- * with the fields that are new in `initial`.
+ * Declares a program's version and initial state. A shard's first declaration switches the shard
+ * from logging commands to logging their effects. A later declaration extends the state with the
+ * fields that are new in `initial`.
  */
 export interface Declaration {
   /**
@@ -88,9 +88,10 @@ export type HandoverEntry =
       readonly type: 'receive'
       readonly token: string
       /**
-       * Tells the shard to keep its records. It is set if this attempt continues an earlier one.
-       * It is also set if the move had finished, but a forced recovery from the loss of a quorum
-       * has undone this shard's `own` entry. The old shards may have deleted their records by then.
+       * Tells the shard to keep its records. It is set in two cases. In the first, this attempt
+       * continues an earlier one. In the second, the move had finished, but a forced recovery after
+       * a quorum loss has undone this shard's `own` entry. This shard may then have the only copy
+       * of its records.
        */
       readonly keepsRecords?: true | undefined
     }

@@ -8,7 +8,7 @@ import type { LogIndex } from '@quorate/core'
 import type { Declaration, Header } from './entries.ts'
 import type { Request } from '../calls/messages.ts'
 
-/** The reshard stage of a shard that is not serving: it is being filled, sealed or cleared. */
+/** The reshard stage of a shard that is not serving: `filling`, `sealed` or `cleared`. */
 export type Handover =
   | {
       readonly stage: 'filling'
@@ -21,7 +21,7 @@ export type Handover =
        * carries one piece of the records' text.
        */
       readonly pieces: number
-      /** The parts of the last line received so far. The line is applied when its end arrives. */
+      /** The received parts of an incomplete line. The line is applied when its end arrives. */
       readonly rest: readonly string[]
     }
   | { readonly stage: 'sealed' | 'cleared' }

@@ -12,8 +12,9 @@
 // 1. `session-client.ts` identifies the call by a session and a sequence number. Every retry of the
 //    call carries the same pair.
 // 2. `program-replica.ts` routes the request to an executor, normally on the leader.
-// 3. `executor.ts` runs a batch of requests on its local state, and undoes them. A call whose
-//    response is already stored does not run, and gets that response (`batch.ts`, `sessions.ts`).
+// 3. `executor.ts` runs a batch of requests on its local state, records their effects, and then
+//    undoes the changes. A call whose response is already stored does not run, and gets that
+//    response (`batch.ts`, `sessions.ts`).
 // 4. `proposer.ts` logs the batch's effects. The entry also names its base, which is the revision
 //    that the batch has read. The revision is the log index of the state's last change.
 // 5. Every replica applies the effects here, but only if the state still has that revision.

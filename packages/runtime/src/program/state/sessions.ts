@@ -22,8 +22,9 @@ const SESSIONS_MAX = 4_096
 /** The limit on the total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
 /**
- * The maximum number of stored responses. It is not enforced for log entries in the format of
- * release 0.2.0. That release has no such limit, and all replicas must evict the same sessions.
+ * The maximum number of stored responses. It is not enforced while a replica applies log entries in
+ * the format of release 0.2.0. That release has no such limit, and all replicas must evict the same
+ * sessions.
  */
 const RESPONSES_MAX = 262_144
 /**
@@ -32,9 +33,9 @@ const RESPONSES_MAX = 262_144
  */
 const HEAP_LENGTH_MAX = 1_024
 /**
- * A user's weight is the total length of the user's stored responses, plus this amount for each
- * response. A single limit on the weight then bounds both the length and the number of those
- * responses.
+ * The fixed weight of one stored response. A user's weight is the total length of the user's stored
+ * responses, plus this amount for each response. `USER_WEIGHT_MAX` therefore limits both the length
+ * and the number of those responses.
  */
 const RESPONSE_WEIGHT = LENGTH_MAX / RESPONSES_MAX
 const USER_WEIGHT_MAX = LENGTH_MAX / 8

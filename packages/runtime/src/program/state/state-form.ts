@@ -63,8 +63,7 @@ export interface StateForm {
    * must await that promise before it continues.
    *
    * @param onlyKey - if given, the records of other keys are omitted
-   * @param isWorkOnly - if true, the result need not include scopes that have no tasks and no
-   *   failed timers or tasks
+   * @param isWorkOnly - if true, only the scopes with tasks or failed timers are required
    */
   timerScopes(
     machine: ShardState,

@@ -47,8 +47,8 @@ export interface Run {
   readonly target: Target
   readonly now: () => number
   /**
-   * Generates the UUIDs of new timers and tasks. It is absent if a record is migrated only to be
-   * read, as by a query, and the migrated record is not stored.
+   * Generates the UUIDs of new timers and tasks. It is absent if the migrated record will not be
+   * stored, for example when a query migrates a record only to read it.
    */
   readonly identities?: Identities
 }

@@ -24,9 +24,9 @@ export function checkUserBytes(rows: CallerRows, { user, bytesMax }: Payer, byte
 /**
  * Updates the charges of `key` after its data has grown by `growth` bytes, which may be negative.
  *
- * A payer who has neither a storage limit nor a charge on `key` does not get a separate charge. All
- * such payers share one charge, which belongs to no user. When they later delete their data, the
- * shared charge shrinks, and the charges of the end users stay the same.
+ * A payer gets a separate charge only if the payer has a storage limit, or already has a charge on
+ * `key`. All other payers share one charge, which belongs to no user. When those payers delete
+ * their data, the shared charge shrinks, and the separate charges stay the same.
  */
 export function charge(rows: CallerRows, key: string | null, payer: Payer, growth: number): void {
   const isLimited = payer.bytesMax !== undefined

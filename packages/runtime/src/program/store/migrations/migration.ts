@@ -2,8 +2,8 @@
 // runs. This file handles stores with `initial`, which have one state per shard.
 //
 // Migration functions work on a plain copy of the state. The changes are then found by comparing
-// that copy with the original. Commands record their changes through proxies instead, but for a
-// state with a million objects, proxies would block the host many times longer.
+// that copy with the original. Recording the changes through proxies, as commands do, would block
+// the host many times longer if the state has a million objects.
 import type { Change } from '../../../json/changes.ts'
 import { diff } from '../../../json/diff.ts'
 import { addFields, missingFields, newFields } from '../../../json/new-fields.ts'
@@ -44,9 +44,9 @@ export function* migrationSteps(
     return
   }
   try {
-    // Check that the copy fits the quota. `tree.bytes` counts objects as smaller if they have the
-    // same property names. A migration may add or delete a property in every object, so the copy
-    // may lose that saving. Therefore use `tree.footprint`, which does not assume the saving.
+    // Check that the copy fits the quota. Use `tree.footprint`, because `tree.bytes` subtracts the
+    // memory that objects save by having the same property names. The copy may lose that saving,
+    // because a migration may add or delete a property in every object.
     checkGrowth?.(tree.footprint)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []

@@ -90,7 +90,7 @@ export class Migrator {
    * its state may be out of date.
    */
   #hasCaughtUp = false
-  /** Whether a survey has shown that too few voters run this host's version to form a majority. */
+  /** Whether a survey has shown that this host's version does not have a majority of the voters. */
   #isEarly = false
   #silentSurveys = 0
   /** The log indexes of the claims that this host considers expired. */
@@ -118,9 +118,9 @@ export class Migrator {
   }
 
   /**
-   * Until its trial has passed, this host counts as running this older version. The host therefore
-   * does not count toward the majority for the new version. The value is `undefined` once the trial
-   * has passed.
+   * The older version that surveys use for this host until its trial has passed. This keeps the
+   * host out of the majority for the new version. The value is `undefined` if the trial has passed
+   * or is not needed.
    */
   get heldAt(): number | undefined {
     return this.#trial?.heldAt(this.#context)
@@ -144,9 +144,9 @@ export class Migrator {
   }
 
   /**
-   * Whether a rolling restart must wait for this host before it restarts the next one. The wait is
-   * needed because, until the shard is migrated, the next host may be the last that can serve the
-   * old version.
+   * Whether a rolling restart must wait for this host before restarting the next host. The shard
+   * keeps its old version until it is migrated, and the next host may be the only one that can
+   * still serve that version.
    *
    * The restart may continue if a survey shows that more hosts must be upgraded first, or if voters
    * have not responded for too long. This host begins its surveys only after the trial has passed,

@@ -1,14 +1,15 @@
 // Tests the migration of a store with `perKey` before the store's shards switch to a new version
 // (ADR 106). In this test, called the trial, a host runs the migration on copies of all its
-// records. Until the trial has passed, the host does not report itself ready, and it counts as
-// running the previous version when a shard decides whether to switch.
+// records. Until the trial has passed, the host does not report itself ready, and does not count
+// toward the majority that a shard needs to switch.
 //
 // The trial passes or fails for all of the store's shards on the host together, because the
 // deployment cannot be rolled back once any shard has switched.
 //
-// Until a shard switches, only a host that still has the previous code can serve it. If all of its
-// hosts have the new code, the shard serves no calls during the trial. To shorten that outage, a
-// long trial skips the shard's remaining records if the migration succeeds on a sample of them.
+// Until a shard switches, only a host that still has the previous code can serve it. If all of the
+// shard's hosts have the new code, the shard serves no calls during the trial. To shorten that
+// outage, a long trial tests a sample of the shard's records, and skips the rest if the sample
+// passes.
 import { membersOf } from '@quorate/core'
 import { applyBacklogOf } from '../../../lanes/apply-backlog.ts'
 import { stackOf } from '../../calls/stacks.ts'
@@ -85,8 +86,9 @@ export class StoreTrial {
   }
 
   /**
-   * Returns the older version that this host counts as running when the hosts of `shard` decide
-   * whether to switch it. Returns `undefined` if the trial no longer holds back the switch.
+   * Returns an older version that stands in for this host's version, so that the host does not
+   * count toward the majority that `shard` needs to switch. Returns `undefined` if the trial no
+   * longer holds back the switch.
    *
    * The trial also holds back a shard that has never been used. Otherwise, the shard's first
    * command would give the shard the new version, and the deployment could not be rolled back.

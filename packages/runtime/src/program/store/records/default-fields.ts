@@ -6,9 +6,10 @@
 // migration has removed the field on purpose. A removed field must not be added again, so the
 // record keeps the paths of its removed fields in the list `removed`.
 //
-// A release adds a field to `removed` only if that field is in its own `perKey`. During a rolling
-// deployment, the old release may drop a new field by replacing the object that holds the field.
-// Such a field does not get into `removed`, so the new release adds it again.
+// Each release of the application tracks the removal of only the fields in its own `perKey`. During
+// a rolling deployment, the old release may drop a new field by replacing the object that holds the
+// field. The old release does not list that field in `removed`, so the new release restores the
+// field's default.
 import { newFields, valueAt } from '../../../json/new-fields.ts'
 import type { Field } from '../../../json/new-fields.ts'
 import { isContainer } from '../../../json/values.ts'

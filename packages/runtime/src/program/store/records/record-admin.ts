@@ -2,7 +2,7 @@
 // these requests also work on records that cannot be migrated.
 //
 // The operator sends one document per key. A document holds the record's new content, or asks for
-// its deletion. It may also hold an `etag`, a hash of the record as the operator has read it.
+// its deletion. It may also hold an `etag`, the record's hash from when the operator read it.
 //
 // The writes are part of an ordinary batch of commands. A batch takes effect only if the state has
 // not changed since the batch read it, so checking an `etag` and writing the record are atomic.

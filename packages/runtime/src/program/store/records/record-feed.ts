@@ -21,8 +21,8 @@ const RECORDS_PATH = '["state"]'
 type Item = readonly [member: (typeof MEMBERS)[number], id: string]
 
 /**
- * Selects what a feed sends instead of a copy of every item. A feed with a selection does not track
- * changes, so it may be used only on a shard that is not serving.
+ * Changes what a feed sends. Without a selection, a feed sends a copy of every item. A feed with a
+ * selection does not track changes, so it may be used only on a shard that is not serving.
  */
 export type FeedSelection =
   /** Sends the checksum of each item, in the format that `BucketSums` reads. */
@@ -125,7 +125,7 @@ export class RecordFeed {
       for (const id of member === 'state' ? records.scan() : callers.scan(member)) {
         if (typeof id !== 'string') yield id
         // Skip the items that have changed, because they are sent after the scan. New items count
-        // as changed. If the scan included them, it might never end.
+        // as changed. A scan that included new items might never end.
         else if (!this.#changed[member].has(id)) yield [member, id]
       }
     }
@@ -140,9 +140,9 @@ export class RecordFeed {
   }
 
   /**
-   * Returns the output line of an item, and the item's cost. The item counts toward the page length
-   * with its cost or with the length of its line, whichever is greater. Skipping or hashing an item
-   * takes time but produces little output, so without the cost one page could take very long.
+   * Returns the output line of an item, and the item's cost. The cost is the minimum length that
+   * the item counts for in a page. Skipping or hashing an item takes time but produces little
+   * output, so without this minimum one page could take very long.
    */
   #lineOf(item: Item): readonly [line: string, cost: number] {
     const [member, id] = item

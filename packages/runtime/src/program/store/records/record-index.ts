@@ -18,8 +18,8 @@ const KEYS_PER_TURN = 8_192
 /**
  * An iterator over keys that may have to be read from disk. When the iterator has to wait for a
  * read, it yields a promise instead of a key. The caller must await that promise before it
- * continues. Records may change during the scan, but the scan includes every record that exists
- * from its start to its end.
+ * continues. Records may change during the scan. A record that exists throughout the scan is
+ * always included.
  */
 export type KeyScan = Generator<string | Promise<void>, void>
 

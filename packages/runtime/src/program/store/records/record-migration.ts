@@ -71,8 +71,8 @@ export function isStopped({ failure }: StoredRecord, program: Program): boolean 
 
 /**
  * Creates the error for a call to a record that cannot be migrated. `cause` is the error that the
- * migration threw. It may quote the record's state, so its text is included in the message only if
- * the caller is a host.
+ * migration threw. The message includes the text of `cause` only if `call` comes from a host,
+ * because that text may quote the record's state.
  */
 export function notMigratedError(call: Invocation, version: number, cause: unknown): QuorateError {
   const reason = call.isFromHost === true ? errorText(errorResponse(cause)) : "see the hosts' logs"

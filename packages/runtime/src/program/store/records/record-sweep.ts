@@ -23,8 +23,8 @@ import { needsMigration } from './record.ts'
 const SCANNED_PER_STEP_MAX = 4_096
 const REQUESTS_MAX = 512
 /**
- * The pause after an attempt that has migrated no record, for example because the shard has reached
- * its storage quota.
+ * The delay before the job tries again after an error, or after none of its requests succeeded. For
+ * example, the shard may have reached its storage quota.
  */
 const RETRY_MS = 2_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
@@ -73,8 +73,8 @@ export class RecordSweep implements BackgroundWork {
   }
 
   /**
-   * Starts a new pass. Call it when the leader changes, because another leader may have run older
-   * code. The records that it wrote may then lack default fields that this host's code defines.
+   * Starts a new pass. Call this method when the leader changes. The previous leader may have run
+   * older code, so its writes may lack default fields that this host's code defines.
    */
   restart(): void {
     this.#pass = undefined

@@ -1,6 +1,6 @@
-// Functions that change a record as a whole, for example by creating or deleting it. A record holds
-// the state, timers and tasks of one key, in a store whose option `perKey` gives the default state
-// of each key.
+// Functions that change a record as a whole, for example by creating or deleting it. A store with
+// the option `perKey` keeps one record for each key. The record holds the key's state, timers and
+// tasks. The value of `perKey` is the default state of a key.
 import { defined } from '@quorate/core'
 import type { Container } from '../../../json/values.ts'
 import type { Scope } from '../command-context.ts'
@@ -28,8 +28,9 @@ export function completeRecord(writer: Writer, key: string): void {
 }
 
 /**
- * Lists in `record.removed` the `perKey` fields that the record's state lacks, so that their
- * defaults are not added again. Call this function after a command has changed the record.
+ * Updates `record.removed`, the list of `perKey` fields that have been removed from the record's
+ * state. The defaults of these fields are not added again. Call this function after a command has
+ * changed the record.
  */
 export function noteRemovedFields(writer: Writer, key: string): void {
   const record = existing(writer, key)
@@ -68,9 +69,9 @@ export function deleteRecord(writer: Writer, key: string): void {
  */
 export function changeRecord(writer: Writer, key: string, write: (scope: Scope) => void): void {
   const { machine, writes } = writer
-  // The record can be missing here. An outcome command is run by a timer. If that timer is all that
-  // remains of a deleted key, the record is removed when the timer fires, before the command runs.
-  // Recreate the record, so that `write` can postpone the timer or store its failure.
+  // Recreate a missing record, so that `write` can postpone a timer or store its failure. The
+  // record can be missing if its key was deleted and only the timer of an outcome command remained.
+  // When that timer fires, the record is removed before the command runs.
   if (machine.records.get(key) === undefined) writes.putRecord(key, { version: machine.version })
   writes.change(key, write)
   const { state, timers = {} } = existing(writer, key)

@@ -15,8 +15,9 @@ export interface StoredRecord {
   state?: Container | undefined
   timers?: StoredTimers | undefined
   /**
-   * The paths of the fields that `perKey` defines but that commands or migrations have removed from
-   * `state`. These fields do not get their default values again; see `default-fields.ts`.
+   * The paths of the default fields that commands or migrations have removed from `state`. The
+   * option `perKey` defines the default fields. A removed field is not added again; see
+   * `default-fields.ts`.
    */
   removed?: readonly string[] | undefined
   /**
@@ -29,8 +30,8 @@ export interface StoredRecord {
 export interface MigrationFailure {
   readonly error: string
   /**
-   * Set if the migration hit its time limit. It is a hash of the migration code (see
-   * `migrationCodeOf`), so that the same code does not run on this record again.
+   * A hash of the migration code (see `migrationCodeOf`). Set only if the migration hit its time
+   * limit. Code with this hash does not run on the record again.
    */
   readonly stoppedCode?: string | undefined
 }

@@ -29,8 +29,9 @@ interface Output {
 }
 
 /**
- * Pass in each old snapshot with `begin`, `read` and `end`. To build the snapshot of a new shard,
- * concatenate `firstLine()`, that shard's text from every `take()`, and `lastLine()`.
+ * Converts old snapshots into new ones. Pass in each old snapshot with `begin`, `read` and `end`.
+ * To build the snapshot of a new shard, concatenate `firstLine()`, that shard's text from every
+ * `take()`, and `lastLine()`.
  */
 export class Repartition {
   /** For each new shard, the bytes that count toward the quota. Updated by `end`. */

@@ -14,8 +14,8 @@ import { needsMigration } from './record.ts'
 
 const SLICE = { records: 256, ms: 10 }
 /**
- * A trial pauses while a slow migration of the same store blocks another host. This is how often
- * the trial checks whether it can continue.
+ * How often a paused trial checks whether it can continue. A trial pauses while a slow migration of
+ * the same store blocks another host.
  */
 const WAIT_MS = 500
 const SAMPLE_FAILURE_RATIO = 0.1
@@ -135,10 +135,10 @@ async function trySlice(
       const record = machine.records.get(key)
       if (record === undefined || record.failure || !needsMigration(record, program.version))
         return 'skipped'
-      // A slow function reports to the other hosts which revision of the shard's state it has read.
-      // If that revision is the current one, they pause the shard's commands, so that the
-      // function's changes can still be committed. A trial commits nothing, so it reports revision
-      // 0 to avoid that pause.
+      // A slow migration tells the other hosts which revision of the shard's state it has read. If
+      // that revision is current, those hosts pause the shard's commands, so that the migration's
+      // changes can still be committed. A trial commits nothing, so it reports revision 0 to avoid
+      // that pause.
       const run = { ...recordRunOf(context, key, code), revision: 0 }
       try {
         if (slow.wasStopped(run)) throw stoppedError('the migration', program.limits, option)
@@ -153,8 +153,8 @@ async function trySlice(
     for (const key of keys) {
       const result = resultOf(key)
       results.push(result)
-      // End the slice when its time is up, or after reporting a migration that was stopped earlier.
-      // After such a report, the caller can give up before another migration blocks the host.
+      // End the slice when its time is up, or when a result reports a stop at the time limit. The
+      // caller can then give up before another migration blocks the host.
       if (host.clock.now() > untilMs || (typeof result === 'object' && isStop(result.thrown)))
         return
     }

@@ -2,11 +2,10 @@
 // key (ADR 102).
 //
 // A restore from a backup undoes everything that happened after the backup. Some timers therefore
-// run again, and so do some of the commands that receive a task's outcome (`done` and `failed`).
-// The tasks that they start must get the same idempotency keys as the first time. So the identity
-// of such a task is derived from the identity of its parent: the timer or task that ran the
-// command. A restore does not repeat clients' calls, so the timers and tasks that a client starts
-// get random identities.
+// run again, and so do some tasks' `done` and `failed` commands. If a repeated command starts a
+// task, that task must get the same idempotency key as the first time. So its identity is derived
+// from the identity of its parent: the timer or task that ran the command. A restore does not
+// repeat clients' calls, so the timers and tasks that a client starts get random identities.
 //
 // The derivation must never change: a later release must compute the same identities from a backup.
 import { encodeUtf8 } from '@quorate/core'
@@ -28,8 +27,8 @@ export function randomIdentities(now: () => number, random: Random): Identities 
 }
 
 /**
- * Deterministic identities, for a command that is run by the timer or task with the identity
- * `parent`.
+ * Returns deterministic identities, for a command that a timer or task runs. `parent` is the
+ * identity of that timer or task.
  *
  * A task's identity depends on `parent` and on the task's name and arguments. It does not depend on
  * the order in which tasks are started, because the command may see a different state after a

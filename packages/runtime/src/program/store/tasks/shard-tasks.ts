@@ -27,8 +27,9 @@ export interface ShardTasksContext {
   /** The names of the tasks that this host has functions for. */
   readonly names: readonly string[]
   /**
-   * How many more tasks with this name the host's concurrency limits allow to start. A lane is a
-   * queue of tasks: `suspect` for tasks that may have crashed a host, and `normal` for all others.
+   * Returns how many more tasks with this name may start within the host's concurrency limits. A
+   * lane is a queue of tasks: `suspect` for tasks that may have crashed a host, and `normal` for
+   * all others.
    */
   freeSlots(name: string, lane: Lane): number
   /** Called when more tasks may be ready to start. */
@@ -94,8 +95,8 @@ export class ShardTasks {
     names.push(...names.splice(0, this.#turn++ % names.length))
     // Suspects are tasks that may have crashed a host. They start one at a time (see
     // `suspects.ts`), in the order in which they became due. A suspect that was running during the
-    // latest crash becomes due only when its lease expires. The suspects that were waiting
-    // therefore start before it can crash a host again.
+    // latest crash becomes due only when its lease expires. The waiting suspects therefore start
+    // before that suspect can crash a host again.
     const byAge = [...names].sort(
       (a, b) => index.nextAt(a, 'suspect') - index.nextAt(b, 'suspect') || 0,
     )

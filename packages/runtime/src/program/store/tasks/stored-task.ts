@@ -22,8 +22,8 @@ interface TaskOptions {
 /** The options and progress of a task. */
 export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   /**
-   * Identifies the task. A task that replaces this one has the same id, but a different idempotency
-   * key.
+   * Identifies the task uniquely. The `id` option does not: a new task with the same `id` replaces
+   * this task, and has a different idempotency key.
    */
   readonly idempotencyKey: string
   readonly attempts: number
@@ -41,9 +41,9 @@ export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   /** The error of the last failed attempt. */
   error?: string
   /**
-   * Set if the last attempt failed because it called a command that threw. The value identifies
-   * that call. A store normally saves the error and returns it to every retry, but the next attempt
-   * asks the store to run the command again. See `calls/retried-refusals.ts`.
+   * Identifies the command call that the next attempt may run again. It is set if that command
+   * threw and the last attempt failed immediately as a result. Without this field, the store would
+   * return the saved error instead of running the command. See `calls/retried-refusals.ts`.
    */
   refusal?: string | undefined
 }

@@ -22,10 +22,9 @@ const FIRST_TURN_MS = 2_000
 const WHOLE_ATTEMPT_FROM = 7
 
 /**
- * Counts the interruptions of a task that is due to start. Each attempt to run a task holds a
- * lease, and `expiries` counts the leases that expired before their attempts ended. If a due task
- * still has a lease, that lease has expired too. Add it here, because `expiries` includes it only
- * once the next attempt starts.
+ * Returns how often a due task has been interrupted. Each attempt to run a task holds a lease, and
+ * a lease that expires counts as an interruption. `expiries` counts an expired lease only once the
+ * next attempt starts. So if a due task still has a lease, this function adds one.
  */
 function interruptionsOf({ expiries = 0, lease }: TaskState): number {
   return lease === undefined ? expiries : expiries + 1

@@ -17,8 +17,9 @@ import type { TaskStep } from './task-steps.ts'
 
 const RETRY_MS = 250
 /**
- * How long an aborted function that has not returned still counts toward the limit on concurrent
- * tasks. Without this bound, functions that never return would eventually block all other tasks.
+ * How long to wait for an aborted function to return. After this time, the function stops counting
+ * toward the limit on concurrent tasks. Otherwise, functions that never return would eventually
+ * block all other tasks.
  */
 const ABORT_GRACE_MS = 10_000
 

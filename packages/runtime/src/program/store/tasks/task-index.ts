@@ -9,9 +9,9 @@ import { FailureIndex } from '../timers/failure-index.ts'
 import { isSuspect, restartDelayMs } from './suspects.ts'
 
 /**
- * A task's result is stored even if the quota is full. The bytes that are stored in this way are
- * called an overdraft. While the overdrafts of all tasks with the same name add up to this many
- * bytes or more, no further task with that name starts.
+ * The overdraft limit for each task name. A task's result is stored even if the quota is full, and
+ * the bytes of such a result are called an overdraft. While the total overdraft of a name is at or
+ * above this limit, no task with that name starts.
  */
 const OVERDRAFT_BYTES_MAX = 131_072
 

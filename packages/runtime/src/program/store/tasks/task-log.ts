@@ -19,9 +19,9 @@ export class TaskLog {
   }
 
   /**
-   * Logs an attempt of a task if the attempt has failed. A task can name a command that handles its
-   * final failure (`failed`). If such a task ends with an `ApplicationError`, that is an expected
-   * result, and is logged only at debug level.
+   * Logs a failed attempt of a task. `task.failed` names the command that handles the task's final
+   * failure. If the task has such a command and ends with an `ApplicationError`, the failure is
+   * expected, and is logged only at debug level.
    */
   outcome({ name, task }: StoredTask, outcome: TaskOutcome, thrown: unknown): void {
     if (outcome.step === 'succeed') return

@@ -23,8 +23,8 @@ export type TaskOutcome =
       readonly isFinal: boolean
       readonly cause?: string | undefined
       /**
-       * Set if the attempt failed because a store refused a command that the task had sent. It
-       * identifies that command; see `TaskState.refusal`.
+       * Identifies the task's call of a store command. Set only if that command threw and its error
+       * made the attempt fail. See `TaskState.refusal`.
        */
       readonly refusal?: string | undefined
     }

@@ -63,9 +63,8 @@ function runStep(
         if (error === undefined || (timer !== undefined && error.details !== undefined)) return
         const kept = runner.keepsWork && {
           cause: request.step === 'fail' ? request.cause : undefined,
-          // Keep the task for an operator to retry only if it has no `failed` command. If it has
-          // one, that command runs now. A retry would then run `done` or `failed` for the same task
-          // again.
+          // Keep the task so that an operator can retry it, unless it has a `failed` command. That
+          // command runs now, and a retry would run a second `done` or `failed` for the same task.
           work: timer === undefined ? keptWork(current) : undefined,
         }
         const failed = { ...current, at: nowMs, error: errorText({ error }), ...kept }

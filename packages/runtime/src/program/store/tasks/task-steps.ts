@@ -93,11 +93,11 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
-    // When a store refuses a task's command, it normally saves the refusal and repeats it to every
-    // retry. `task.refusal` names one command that the store will run again instead. Only the
-    // attempt that starts here gets this exception, so clear the field. This attempt might act on
-    // a new refusal, for example by refunding a payment, and then be interrupted. The command must
-    // not succeed in a later attempt after that.
+    // `task.refusal` identifies a command that threw in the previous attempt. The attempt that
+    // starts here may run that command again, instead of getting the saved error from the store.
+    // Clear the field, so that later attempts cannot do the same. This attempt might get a new
+    // error, act on it (for example by refunding a payment), and then be interrupted. The command
+    // must not succeed after that.
     if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {

@@ -67,10 +67,9 @@ export class FailureExpiry implements BackgroundWork {
   readonly #context: ProgramContext
   readonly #submit: SendRequests
   /**
-   * Set if the last `run` found nothing to delete. `stamp` is the value that `FailureIndex.stamp`
-   * had then, and `untilMs` is the time at which the oldest failure expires. `FailureIndex.stamp`
-   * changes whenever the failures change, so no new `run` is needed until it changes or `untilMs`
-   * is reached.
+   * Set if the last `run` found nothing to delete. No new `run` is needed until the failures change
+   * or the oldest one expires at `untilMs`. To detect a change, `stamp` is compared with the
+   * current `FailureIndex.stamp`.
    */
   #checked: { readonly stamp: object; readonly untilMs: number } | undefined
   #comparedAtMs = -Infinity

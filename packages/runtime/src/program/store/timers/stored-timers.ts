@@ -26,12 +26,12 @@ export interface StoredTimer extends Invocation {
 }
 
 /**
- * An outcome timer holds the result of its task. An overdraft marks an outcome timer that was
- * stored although the storage quota was full. `task` is the task's name, and `bytes` is how much
- * the result made the state grow.
+ * The bytes of a task's result that were stored although the storage quota was full. The result is
+ * held by the task's outcome timer. `task` is the task's name, and `bytes` is how much the result
+ * made the state grow.
  *
- * A timer is deleted when it fires, and its command is normally allowed to reuse the freed space
- * without a quota check. That allowance does not include these `bytes`.
+ * A timer is deleted when it fires, and its command may reuse the freed space without a quota
+ * check. The `bytes` of an overdraft do not count as freed space.
  */
 export interface Overdraft {
   readonly task: string
@@ -59,9 +59,9 @@ export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 
   /** The chain of the error's causes. */
   readonly cause?: string | undefined
   /**
-   * The timer or task to run on a retry. Without it, no retry is possible. It is absent if the task
-   * has a `failed` command, or if the cluster had a host of release 0.4.0 at the time of the
-   * failure.
+   * The timer or task to run on a retry. If this field is absent, no retry is possible. That is the
+   * case if the task has a `failed` command, or if the cluster had a host of release 0.4.0 at the
+   * time of the failure.
    */
   readonly work?: KeptWork | undefined
 }
@@ -70,8 +70,8 @@ export interface FailureLog {
   /** The failures, by the id of the failed timer or task. */
   readonly failures: Record<string, FailedTimer>
   /**
-   * The ids of slow commands whose host failed while running them, oldest first. An id is added
-   * each time that this happens; see `limits/interruptions.ts`.
+   * The ids of interrupted slow commands, oldest first. A command is interrupted if its host fails
+   * while running it. Each interruption adds one entry; see `limits/interruptions.ts`.
    */
   readonly interrupted?: readonly string[]
 }

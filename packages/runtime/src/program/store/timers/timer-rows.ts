@@ -45,8 +45,8 @@ export interface TimerRow extends TimerRef {
   readonly canRetry?: true | undefined
   readonly args?: readonly unknown[]
   /**
-   * If the failed timer ran a task's `done` or `failed` command, the result or error that the task
-   * passed to that command.
+   * The result or error of a task. Set only if this row is a failed timer that ran the task's
+   * `done` or `failed` command.
    */
   readonly result?: unknown
 }
