@@ -93,8 +93,7 @@ export interface CallRequest extends Invocation {
    */
   readonly idempotencyKey?: string | undefined
   /**
-   * The maximum number of bytes that the user may store in the shard. Part of the host's storage
-   * quota is reserved for calls without this field.
+   * The maximum number of bytes that the user may store in the shard.
    */
   readonly bytesMax?: number | undefined
 }
@@ -104,8 +103,8 @@ export interface OpenRequest extends Pick<Invocation, 'user'> {
   readonly type: 'open'
   readonly nonce: number
   /**
-   * The application's initial state. A group needs it only if all of its replicas run the commands
-   * from the log, as in release 0.2.0.
+   * The application's initial state. Normally one host runs a command, and logs only its changes.
+   * In release 0.2.0 each replica runs the commands itself, and so needs this field.
    */
   readonly initial: object
 }

@@ -205,8 +205,7 @@ export class SlowFunctions {
 
   /**
    * Returns the known runs of an `each` query, which runs once per record. A run is known if it was
-   * stopped at its time limit, or if another host has reported it. The caller can check whether a
-   * host has failed during a reported run.
+   * stopped at its time limit, or if another host has reported it.
    */
   recordRunsOf({ id, store }: Run): Run[] {
     const runs = [...this.#stops.values()].map(({ run }) => run).concat([...this.#remote.values()])
@@ -234,9 +233,8 @@ export class SlowFunctions {
   }
 
   /**
-   * Whether a function of this name has just blocked this host. Calls have queued up here during
-   * that time. Their clients may have retried them, so a new leader may already be starting the
-   * same calls.
+   * Whether a function of this name has just blocked this host. If so, the calls that queued up
+   * behind the function may be stale: their clients may have retried them at a new leader.
    */
   hasJustRun({ store, name }: Run): boolean {
     const isSame = this.#blocker?.name === name && this.#blocker.store === store

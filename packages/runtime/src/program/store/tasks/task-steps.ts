@@ -93,11 +93,10 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
-    // `task.refusal` identifies a command that threw in the previous attempt. The attempt that
-    // starts here may run that command again, instead of getting the saved error from the store.
-    // Clear the field, so that later attempts cannot do the same. This attempt might get a new
-    // error, act on it (for example by refunding a payment), and then be interrupted. The command
-    // must not succeed after that.
+    // When a task calls a command that throws, the store saves the error and repeats it to later
+    // attempts. `task.refusal` lets one attempt run that command again, and the host has read the
+    // field for the attempt that starts here. Clear it for later attempts: this attempt might get
+    // a new error and act on it, for example with a refund. The command must not succeed after that.
     if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {
