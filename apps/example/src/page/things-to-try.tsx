@@ -38,11 +38,11 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
       </Thing>
       <Thing
         title="Swap the storage"
-        watch={`Each host in turn restarts empty. ${
+        watch={
           storages.some(({ obstacle }) => obstacle)
-            ? NO_DRIVER
-            : 'It then copies its shards back from the other hosts.'
-        }`}
+            ? `Each host in turn copies its data. ${NO_DRIVER}`
+            : 'Each host in turn restarts empty. It then copies its shards back from the other hosts.'
+        }
         obstacle={swapObstacle}
       >
         <div class="segments">
