@@ -1,12 +1,13 @@
 // The app as `npm run example` starts it. The tests run in order on one cluster, and each ends by
 // comparing the stored links with everything that has been acknowledged.
-import { spawnSync } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 // The pauses only pace the writer and the polls, since the app runs in other processes on the real clock.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { chromium, type Page } from 'playwright-core'
 import { hashRing } from '@quorate/ring'
 import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
@@ -143,12 +144,16 @@ it('serves probes, metrics and quorate status, and refuses changes by the comman
   expect((await fetch(`${app.origin}/hosts/a/livez`)).status).toBe(200)
   expect(await (await fetch(`${app.origin}/hosts/b/metrics`)).text()).toContain('quorate_ready')
   const cli = join(import.meta.dirname, '../../../packages/quorate/dist/cli.js')
+  // A synchronous call would keep `fetch` from noticing that the app has closed an idle connection.
   const quorate = (...args: string[]) =>
-    spawnSync(process.execPath, [cli, ...args, '--connect', app.origin.replace('http', 'ws')], {
-      encoding: 'utf8',
-    })
-  expect(quorate('status')).toMatchObject({ status: 0, stdout: expect.stringContaining('links') })
-  expect(quorate('drain', 'a').stderr).toContain('allowCluster')
+    promisify(execFile)(process.execPath, [
+      cli,
+      ...args,
+      '--connect',
+      app.origin.replace('http', 'ws'),
+    ])
+  expect((await quorate('status')).stdout).toContain('links')
+  await expect(quorate('drain', 'a')).rejects.toThrow('allowCluster')
 })
 
 it('no bad request ends the app or a host, and HEAD counts no click', async () => {
