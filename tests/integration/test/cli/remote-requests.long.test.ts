@@ -27,7 +27,14 @@ export const editor = defineStore({
     lookUp() {},
     fail(state, error) { throw error },
   },
-  queries: { text: (state) => state.text, page: (state, number) => ('€' + number).padEnd(900000) },
+  queries: {
+    text: (state) => state.text,
+    page(state, number) {
+      // The host keeps the results of slow queries for retries.
+      if (number < 25) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 160)
+      return ('€' + number).padEnd(900000)
+    },
+  },
   schemas: {
     link: [zod.array(zod.string().refine((text) => new URL(text)))],
     lookUp: [zod.string().refine(async (text) => new URL(text))],
@@ -120,7 +127,7 @@ it('keeps more results for retries than its heap can hold', async () => {
   )
 }, 150_000)
 
-it('refuses distinct subscriptions before their results exceed the heap', async () => {
+it('refuses distinct subscriptions to a slow query before their results exceed the heap', async () => {
   const ended = new AbortController()
   const subscribe = (number: number): Promise<Response> =>
     fetch(`${url}/stores/editor/page?watch&args=[${number}]&timeoutMs=60000`, {

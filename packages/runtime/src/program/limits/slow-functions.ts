@@ -11,6 +11,7 @@
 // twice, because `machine.ts` applies a command's changes only if the state still has the revision
 // that the command has read. The revision is the log index of the state's last change.
 import type { GroupId, LogIndex, NodeId, WorkNotice } from '@quorate/core'
+import { memoryLimits, spareBytes } from '@quorate/core/internal'
 import type { Host } from '../../api/host.ts'
 import { beginSeries, endSeries } from '../../json/built-ins.ts'
 import { noticesOf } from '../../rpc/notices.ts'
@@ -33,6 +34,8 @@ const MEMORY_MS = 300_000
 const NOTICE_MS = 500
 /** The maximum number of slow queries whose responses are kept for retries. */
 const KEPT_MAX = 16
+/** The fraction of the heap that those responses may take. The newest response is always kept. */
+const KEPT_HEAP_SHARE = 1 / 16
 
 /** One run of a function, as its notices describe it. */
 export interface Run {
@@ -104,6 +107,7 @@ export class SlowFunctions {
     { readonly run: Run; readonly atMs: number; readonly code: unknown }
   >()
   readonly #kept: (readonly string[])[] = []
+  readonly #keptBytesMax = spareBytes(memoryLimits()) * KEPT_HEAP_SHARE
 
   constructor(host: Host) {
     this.#host = host
@@ -217,7 +221,11 @@ export class SlowFunctions {
    * `lines` holds the group, the request and the response.
    */
   keep(lines: readonly string[]): void {
-    if (this.#kept.push(lines) > KEPT_MAX) this.#kept.shift()
+    const kept = this.#kept
+    if (kept.push(lines) > KEPT_MAX) kept.shift()
+    // A character takes up to two bytes.
+    const bytes = (): number => kept.flat().reduce((sum, line) => sum + 2 * line.length, 0)
+    while (kept.length > 1 && bytes() > this.#keptBytesMax) kept.shift()
   }
 
   responseTo(group: GroupId, query: string): string | undefined {
