@@ -78,6 +78,8 @@ export class Quota {
   /** The usage of this host at the last tick. */
   #usedBytes = 0
   #hasPolled = false
+  /** Whether {@link applied} has asked for the quotas that this host did not know. */
+  #hasAskedEarly = false
   #timer: Timer
 
   constructor(context: QuotaContext) {
@@ -160,6 +162,20 @@ export class Quota {
   /** Notes that the size or the members of a shard may have changed. */
   changed(shard: ShardId): void {
     this.#stale.add(shard)
+  }
+
+  /**
+   * Notes that a replica has applied entries. The first data makes a follower ask for unknown quotas at once,
+   * because it may have to lead before the next tick, while the host with the smallest quota is down.
+   */
+  applied(machine: ReplicaMachine): void {
+    this.changed(machine.shard)
+    if (this.#hasAskedEarly) return
+    // Assuming that all shards have this size avoids a sum on every write.
+    if (dataBytes(machine.info()) * this.#context.replicas.size < POLL_FROM_BYTES) return
+    this.#hasAskedEarly = true
+    const unknown = this.#context.hosts().filter((id) => this.peers.get(id) === undefined)
+    this.refresh(unknown).catch(() => undefined)
   }
 
   /** Counts a proposed command against the quotas until it is released. */

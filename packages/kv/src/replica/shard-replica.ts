@@ -76,7 +76,7 @@ export class ShardReplica {
     const onApplied = (): void => {
       gate.queue.changed()
       pending.applied()
-      context.quota?.changed(machine.shard)
+      context.quota?.applied(machine)
       expiry.onApplied()
       if (hasTransactions || !machine.transactions.isUsed) return
       hasTransactions = true

@@ -113,6 +113,22 @@ test('the smaller quota of a follower counts while it is down, until it restarts
   await eventually(async () => (await accepts(kv, 'new')) || undefined)
 })
 
+test.each([1, 16])(
+  'the smaller quota of a leader counts if it fails right after the first writes to %i shards',
+  async (shards) => {
+    await using cluster = await testCluster({
+      shards,
+      kvOf: (id) => ({ quotaBytes: id === 'c' ? MIB : Infinity }),
+    })
+    for (let shard = 0; shard < shards; shard++)
+      await cluster.kv('c').admin.transferLeader(shard, 'c')
+    await fill(cluster.kv('c'), 20)
+    await cluster.kill('c')
+    // Leaders decide independently, so several shards may exceed the quota slightly.
+    expect(await fill(cluster.kv('a'), 100)).toBeLessThan(70)
+  },
+)
+
 test('the quota of a host that is down still counts after the other hosts restart', async () => {
   await using cluster = await testCluster({
     shards: 1,
