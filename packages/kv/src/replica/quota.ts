@@ -174,8 +174,10 @@ export class Quota {
     // Assuming that all shards have this size avoids a sum on every write.
     if (dataBytes(machine.info()) * this.#context.replicas.size < POLL_FROM_BYTES) return
     this.#hasAskedEarly = true
-    const unknown = this.#context.hosts().filter((id) => this.peers.get(id) === undefined)
-    this.refresh(unknown).catch(() => undefined)
+    const { host } = this.#context
+    for (const peer of this.#context.hosts())
+      if (peer !== host.id && host.reachable(peer) && this.peers.get(peer) === undefined)
+        this.#askQuota(peer).catch(() => undefined)
   }
 
   /** Counts a proposed command against the quotas until it is released. */
@@ -234,6 +236,12 @@ export class Quota {
 
   close(): void {
     this.#timer.cancel()
+  }
+
+  /** Does not count as a poll: a leader must still poll soon, since some peers may not have been reachable. */
+  async #askQuota(peer: NodeId): Promise<void> {
+    const report = await this.#context.reportOf(peer)
+    if (report !== undefined) this.peers.set(peer, report.quotaBytes ?? null)
   }
 
   async #poll(peer: NodeId): Promise<void> {

@@ -129,6 +129,21 @@ test.each([1, 16])(
   },
 )
 
+test('the smaller quota of a host counts if it starts after the first write', async () => {
+  await using cluster = await testCluster({ shards: 2 })
+  await cluster.kill('c')
+  const kv = cluster.kv('a')
+  const reachesC = (): boolean[] =>
+    ['a', 'b'].map((id) => cluster.hosts.get(id)?.host.reachable('c') === true)
+  await expect.poll(reachesC).toEqual([false, false])
+  // Enough for the hosts to ask each other for their quotas, but not for a leader to poll.
+  await kv.put('first', new Uint8Array(40_000))
+  await cluster.start('c', { quotaBytes: MIB })
+  await expect.poll(reachesC).toEqual([true, true])
+  for (const shard of [0, 1]) await kv.admin.transferLeader(shard, 'a')
+  expect(await fill(kv, 100)).toBeLessThan(70)
+})
+
 test('the quota of a host that is down still counts after the other hosts restart', async () => {
   await using cluster = await testCluster({
     shards: 1,
