@@ -6,7 +6,7 @@ import { recoverKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { fsStorage } from '@quorate/storage-fs'
-import { eventually } from '@quorate/test-support/time/eventually'
+import { eventually, eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { recoverStore } from 'quorate'
 import { runCommand } from '../support/processes.ts'
 import { PATIENCE, replicatedOn, scenario } from './assemblies.ts'
@@ -45,6 +45,13 @@ async function recover(
   return recoverKv({ ...options, partitioner })
 }
 
+/** Waits for the committed writes. Whatever its timeout, a barrier fails if an election outlasts `readTimeoutMs`. */
+async function untilCurrent({ host }: Member): Promise<void> {
+  await eventuallyPasses(() =>
+    Promise.all(host.replicas().map((replica) => replica.readBarrier('quorum', PATIENCE))),
+  )
+}
+
 scenario(
   'two of three hosts lost: recover, keep the data, grow back, refuse a returning host',
   NO_RECORD,
@@ -52,9 +59,7 @@ scenario(
     const [first, b, c] = await deployment.bootstrap('a', 'b', 'c')
     await first.set('kept', PATIENCE)
     await first.kv?.put('key', 'kept', PATIENCE)
-    await Promise.all(
-      first.host.replicas().map((replica) => replica.readBarrier('quorum', PATIENCE)),
-    )
+    await untilCurrent(first)
     await Promise.all([b.close(), c.close()])
     await first.close()
 
@@ -89,8 +94,7 @@ scenario(
 /** Starts three hosts, and stops them once each has all writes. */
 async function stoppedCluster(deployment: Deployment): Promise<readonly [Member, Member, Member]> {
   const members = await deployment.bootstrap('a', 'b', 'c')
-  const replicas = members.flatMap(({ host }) => host.replicas())
-  await Promise.all(replicas.map((replica) => replica.readBarrier('quorum', PATIENCE)))
+  await Promise.all(members.map(untilCurrent))
   await Promise.all(members.map((member) => member.close()))
   return members
 }

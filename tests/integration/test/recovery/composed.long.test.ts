@@ -86,7 +86,10 @@ function memoryCluster(members: readonly string[], consensus: ConsensusFactory =
 async function settled(clusters: readonly Cluster[]): Promise<void> {
   for (const cluster of clusters) {
     await untilCaughtUp(cluster, CALL)
-    await Promise.all(cluster.host.replicas().map((replica) => replica.readBarrier('quorum', CALL)))
+    // Whatever its timeout, a barrier fails if an election outlasts `readTimeoutMs`.
+    const barriers = (): Promise<number[]> =>
+      Promise.all(cluster.host.replicas().map((replica) => replica.readBarrier('quorum', CALL)))
+    await expect.poll(barriers, POLL).toBeDefined()
   }
 }
 

@@ -451,7 +451,10 @@ describe.skipIf(!hasReleases())('a downgrade', { timeout: 300_000 }, () => {
     await cluster.admin.reshard!(4, { store: 'tally', ...CALL })
     await expect.poll(() => store.shards, POLL).toBe(4)
     await count()
-    await Promise.all(host.replicas().map((replica) => replica.readBarrier('quorum', CALL)))
+    // Whatever its timeout, a barrier fails if an election outlasts `readTimeoutMs`.
+    const barriers = (): Promise<number[]> =>
+      Promise.all(host.replicas().map((replica) => replica.readBarrier('quorum', CALL)))
+    await expect.poll(barriers, POLL).toBeDefined()
     expect(host.stored!()).toContain('cluster--reshards-host')
     await Promise.all(hosts.map(({ close }) => close()))
 
