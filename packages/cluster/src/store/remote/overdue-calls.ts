@@ -1,7 +1,7 @@
 // Avoids sending the same request twice when the client retries a call. An attempt can time out
 // while its request is still pending on the connection. On a slow link, each resent copy would
 // queue behind the previous copy. A retry therefore waits for the response to the pending request
-// instead.
+// instead, or takes the response that has arrived since the timeout.
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { Reply } from '../../protocol/reply.ts'
@@ -24,6 +24,8 @@ interface Call extends Attempts {
    * host may still respond.
    */
   respond(reply: Reply, isPending?: boolean): void
+  /** A successful response. If it arrives between two attempts, it is kept here for the next one. */
+  response?: Reply
 }
 
 export class OverdueCalls {
@@ -56,12 +58,16 @@ export class OverdueCalls {
     request: StoreRequest,
     respond: Call['respond'],
   ): void {
-    const call = this.#take(request) ?? { untilMs: 0, unanswered: [], link, respond }
+    const call: Call = this.#take(request) ?? { untilMs: 0, unanswered: [], link, respond }
+    if (call.response !== undefined) return respond(call.response)
     call.untilMs = this.#clock.now() + request.timeoutMs + RETRY_WITHIN_MS
     call.link = link
     call.respond = respond
     const onReply = (reply: Reply): void => {
-      if (reply.ok) return call.respond(reply)
+      if (reply.ok) {
+        call.response = reply
+        return call.respond(reply)
+      }
       const isPending = call.unanswered.length > 0
       if (isPending) this.#calls.set(identityOf(request), call)
       respond(reply, isPending)
@@ -70,15 +76,21 @@ export class OverdueCalls {
   }
 
   #take(request: StoreRequest): Call | undefined {
-    for (const [identity, { unanswered }] of this.#calls) {
-      if (unanswered.length > 0) break
-      this.#calls.delete(identity)
-    }
     if (this.#calls.size === 0) return undefined
     const identity = identityOf(request)
     const call = this.#calls.get(identity)
     this.#calls.delete(identity)
-    return call
+    this.#forgetEnded()
+    return call?.unanswered.length === 0 && call.response === undefined ? undefined : call
+  }
+
+  /** Forgets the oldest calls that have neither a pending request nor a response for a retry. */
+  #forgetEnded(): void {
+    const now = this.#clock.now()
+    for (const [identity, { unanswered, response, untilMs }] of this.#calls) {
+      if (unanswered.length > 0 || (response !== undefined && now < untilMs)) break
+      this.#calls.delete(identity)
+    }
   }
 }
 
