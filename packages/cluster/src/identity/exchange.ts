@@ -15,8 +15,8 @@ const RETRY_MAX_MS = 1_000
 
 /** What is known about a peer on its current connection. */
 export interface Contact {
-  /** When it was first asked or heard. */
-  readonly sinceMs: number
+  /** The ticks of the host's identity since the peer was first asked or heard. */
+  ticks: number
   /** Whether it has responded, if only to say that it does not run the store. */
   hasResponded?: boolean
   hello?: Hello | undefined
@@ -114,8 +114,7 @@ export class Exchange {
   }
 
   #contact(peer: NodeId): Contact {
-    const { clock } = this.#context.store.host
-    const contact = this.contacts.get(peer) ?? { sinceMs: clock.now(), retryAtMs: 0, retries: 0 }
+    const contact = this.contacts.get(peer) ?? { ticks: 0, retryAtMs: 0, retries: 0 }
     this.contacts.set(peer, contact)
     return contact
   }

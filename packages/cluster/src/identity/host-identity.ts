@@ -5,7 +5,7 @@ import { finishesWithin } from '@quorate/core/internal'
 import type { GuardHandle } from '@quorate/runtime'
 import { hostsInUse, hostsWithReplicas } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '@quorate/runtime/internal'
+import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS, setGraceTimer } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import {
   adoptsPeer,
@@ -150,7 +150,8 @@ export class HostIdentity implements KvIdentity {
   #initial!: HostRecord
   #startReplicas: (() => Promise<void>) | undefined
   #starting: Promise<void> | undefined
-  #sinceMs = 0
+  /** The time since the start, counted in ticks: a block of this host, in which no peer can connect, counts as one. */
+  #waitedMs = 0
   #timer: Timer | undefined
   #obstacle: string | undefined
   #storageFailure: QuorateError | undefined
@@ -261,12 +262,11 @@ export class HostIdentity implements KvIdentity {
     const delayMs = this.#startDelayMs()
     if (delayMs > 0) {
       logger.info({ delayMs }, 'waiting for hosts of an existing cluster before creating a new one')
-      const timer = clock.setTimer(delayMs, () => this.#delayed.resolve())
+      const timer = setGraceTimer(clock, delayMs, () => this.#delayed.resolve())
       await this.#delayed.promise
       timer.cancel()
     }
     this.#startReplicas = startReplicas
-    this.#sinceMs = clock.now()
     this.#exchange.broadcast()
     this.#evaluate()
     await Promise.race([this.decided, this.#stalled.promise])
@@ -437,10 +437,6 @@ export class HostIdentity implements KvIdentity {
 
   get #isHalted(): boolean {
     return this.#history?.halted !== undefined
-  }
-
-  get #waitedMs(): number {
-    return this.#context.store.host.clock.now() - this.#sinceMs
   }
 
   /** The only initial member has no peer to ask whether its cluster exists, so it waits to be dialed. */
@@ -696,9 +692,9 @@ export class HostIdentity implements KvIdentity {
   }
 
   /** A connected peer that has not responded yet may know better. Each gets the grace period, however late it connects. */
-  #mayRespond({ hasResponded, sinceMs }: Contact): boolean {
-    const waitedMs = Math.min(this.#waitedMs, this.#context.store.host.clock.now() - sinceMs)
-    return hasResponded !== true && waitedMs < BOOTSTRAP_GRACE_MS
+  #mayRespond({ hasResponded, ticks }: Contact): boolean {
+    // Its first tick may have come at once.
+    return hasResponded !== true && (ticks - 1) * TICK_MS < BOOTSTRAP_GRACE_MS
   }
 
   /** Whether a peer is about to confirm that it has recorded this disk. */
@@ -882,6 +878,8 @@ export class HostIdentity implements KvIdentity {
     this.#timer = host.clock.setTimer(TICK_MS, () => {
       this.#timer = undefined
       if (host.status !== 'open' || this.#isStopped) return this.#stalled.resolve()
+      this.#waitedMs += TICK_MS
+      for (const contact of this.#exchange.contacts.values()) contact.ticks++
       if (this.#starting === undefined) this.#exchange.broadcast()
       if (this.#isComplete) this.#becomeMember()
       if (this.#hasCaughtUp()) this.#settle()

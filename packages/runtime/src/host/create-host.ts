@@ -466,7 +466,7 @@ class RunningHost implements StartedHost {
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
     )
-    if (guards.wasEmpty) this.#starts.dialedByMs = clock.now() + (transport.redialMs ?? 0)
+    if (guards.wasEmpty) this.#starts.awaitDials(transport.redialMs ?? 0)
     connectNotices(clock, transport, storage.notices)
     this.#addresses.start()
     if (this.#status === 'opening') this.#status = 'open'
@@ -806,8 +806,8 @@ class RunningHost implements StartedHost {
   #onRefused(peer: NodeId, reason: string): void {
     this.#faults.onRefused(peer, reason)
     if (this.#status !== 'open' || this.#reachable.has(peer)) return
-    const isStarting = this.clock.now() < this.#starts.dialedByMs
-    if (isStarting || !this.#storesReplicas()) this.#guards.refusals.onRefused(peer, reason)
+    if (this.#starts.mayBeDialed || !this.#storesReplicas())
+      this.#guards.refusals.onRefused(peer, reason)
   }
 
   #storesReplicas(): boolean {

@@ -4,6 +4,7 @@ import { membersOf } from '@quorate/core'
 import type { GroupId, Membership, NodeId, Timer } from '@quorate/core'
 import type { ReplicaOptions } from '../api/host.ts'
 import { decideGroup } from '../bootstrap/decide.ts'
+import { setGraceTimer } from '../bootstrap/grace-timer.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '../bootstrap/quorum.ts'
 import { BOOTSTRAP_SERVICE, involves } from '../bootstrap/reports.ts'
@@ -40,8 +41,8 @@ export class GroupStarts implements Asker {
   readonly reports: GroupReports
   /** Whether a replica has opened whose members no store or simulator manages. */
   hasGroups = false
-  /** On an empty disk, the time by which running former peers have dialed this host. */
-  dialedByMs: number = -Infinity
+  /** On an empty disk, whether a running former peer may not have dialed this host yet. */
+  mayBeDialed = false
   readonly #context: StartsContext
   readonly #requests: ReportRequests
   /** The replicas whose members no store or simulator manages. */
@@ -59,7 +60,10 @@ export class GroupStarts implements Asker {
   readonly #comparing = new WeakSet<HostedReplica>()
   /** For groups that are not open yet, an unlisted host that knows this host as a member. Its next dial may be seconds away. */
   readonly #earlyClaims = new Map<GroupId, NodeId>()
-  #firstWaitMs: number | undefined
+  #redialTimer: Timer | undefined
+  /** Starts when the first replica has to wait. */
+  #graceTimer: Timer | undefined
+  #isGraceOver = false
   #hasWarned = false
   #isClosed = false
   #timer: Timer | undefined
@@ -68,6 +72,14 @@ export class GroupStarts implements Asker {
     this.#context = context
     this.#requests = new ReportRequests(context, this)
     this.reports = new GroupReports(context)
+  }
+
+  /** The host has an empty disk, and has begun to listen. */
+  awaitDials(redialMs: number): void {
+    if (redialMs <= 0 || this.#isClosed) return
+    this.mayBeDialed = true
+    const { clock } = this.#context
+    this.#redialTimer = setGraceTimer(clock, redialMs, () => (this.mayBeDialed = false))
   }
 
   /** A replica has opened. */
@@ -85,7 +97,7 @@ export class GroupStarts implements Asker {
     if (claimant !== undefined && this.#isEmpty(replica)) this.#onClaim(replica, claimant, 0)
     if (core !== undefined) {
       this.#decide(replica)
-      if (core.isWaiting) this.#firstWaitMs ??= sinceMs
+      if (core.isWaiting) this.#beginGrace()
       this.#scheduleRound()
     }
     this.#remember(replica, [...(initial?.voters ?? []), ...(initial?.learners ?? [])])
@@ -141,7 +153,7 @@ export class GroupStarts implements Asker {
 
   close(): void {
     this.#isClosed = true
-    this.#timer?.cancel()
+    for (const timer of [this.#timer, this.#redialTimer, this.#graceTimer]) timer?.cancel()
     this.#waiting.clear()
   }
 
@@ -217,6 +229,12 @@ export class GroupStarts implements Asker {
     else if (isSecond) onSecondGroup(replica, peer, this.#context.logger)
   }
 
+  #beginGrace(): void {
+    if (this.#isClosed) return
+    const { clock } = this.#context
+    this.#graceTimer ??= setGraceTimer(clock, BOOTSTRAP_GRACE_MS, () => (this.#isGraceOver = true))
+  }
+
   #scheduleRound(): void {
     if (this.#waiting.size + this.#inDoubt.size > 0)
       this.#timer ??= this.#context.clock.setTimer(ROUND_MS, () => this.#round())
@@ -255,7 +273,7 @@ export class GroupStarts implements Asker {
     const waiting = this.#waiting.get(replica)
     if (waiting === undefined) return
     const { core, reports, sinceMs } = waiting
-    const mayBeDialed = clock.now() < this.dialedByMs
+    const { mayBeDialed } = this
     const decision = decideGroup({
       own: this.reports.own,
       voters: core.initial.voters,
@@ -265,7 +283,7 @@ export class GroupStarts implements Asker {
       expected: [...(options.transport.configuredPeers?.() ?? []), ...this.#connecting],
       unlistedBy: [...this.#unlistedBy],
       mayBeDialed,
-      hasWaited: !mayBeDialed && clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
+      hasWaited: !mayBeDialed && this.#isGraceOver,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: guards.mayBootstrap,
       awaitedPeer: guards.refusals.awaited?.description,
