@@ -32,8 +32,8 @@ interface StartsContext extends ReportsContext, RequestsContext {
 interface Waiting {
   readonly core: PendingCore
   readonly sinceMs: number
-  /** When a partition heals, the other peers need time to respond too, so the grace period begins again. */
-  firstReportMs?: number
+  /** The rounds of its grace period. It begins again at the first report: when a partition heals, the other peers need time too. */
+  rounds: number
   readonly reports: Map<NodeId, PeerReport>
 }
 
@@ -91,7 +91,8 @@ export class GroupStarts implements Asker {
     this.#followed.add(replica)
     this.hasGroups = true
     const sinceMs = this.#context.clock.now()
-    if (core !== undefined) this.#waiting.set(replica, { core, sinceMs, reports: new Map() })
+    if (core !== undefined)
+      this.#waiting.set(replica, { core, sinceMs, rounds: 0, reports: new Map() })
     const claimant = this.#earlyClaims.get(group)
     this.#earlyClaims.delete(group)
     if (claimant !== undefined && this.#isEmpty(replica)) this.#onClaim(replica, claimant, 0)
@@ -178,7 +179,7 @@ export class GroupStarts implements Asker {
       // A campaign lasts less than two election timeouts, so a later one has no vote of an earlier disk.
       const campaignMs = 2 * (replica.consensusFactory.electionTimeoutMs ?? BOOTSTRAP_GRACE_MS)
       const isElecting = report.isElecting === true && askedMs - waiting.sinceMs < campaignMs
-      waiting.firstReportMs ??= this.#context.clock.now()
+      if (waiting.reports.size === 0) waiting.rounds = 0
       const wasEmpty = report.state === 'empty' || waiting.reports.get(host)?.wasEmpty === true
       waiting.reports.set(host, { ...report, isElecting, wasEmpty })
       this.#decide(replica)
@@ -242,8 +243,9 @@ export class GroupStarts implements Asker {
 
   #round(): void {
     const { clock, logger, peers } = this.#context
-    for (const [replica, { core }] of this.#waiting) {
-      core.idleMs += ROUND_MS
+    for (const [replica, waiting] of this.#waiting) {
+      waiting.core.idleMs += ROUND_MS
+      waiting.rounds++
       this.#decide(replica)
     }
     for (const peer of peers) {
@@ -268,11 +270,11 @@ export class GroupStarts implements Asker {
   }
 
   #decide(replica: HostedReplica): void {
-    const { clock, guards, logger, options, peers } = this.#context
+    const { guards, logger, options, peers } = this.#context
     if (replica.status !== 'open') this.#waiting.delete(replica)
     const waiting = this.#waiting.get(replica)
     if (waiting === undefined) return
-    const { core, reports, sinceMs } = waiting
+    const { core, reports, rounds } = waiting
     const { mayBeDialed } = this
     const decision = decideGroup({
       own: this.reports.own,
@@ -284,7 +286,8 @@ export class GroupStarts implements Asker {
       unlistedBy: [...this.#unlistedBy],
       mayBeDialed,
       hasWaited: !mayBeDialed && this.#isGraceOver,
-      isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
+      // The first round may have come at once.
+      isOverdue: (rounds - 1) * ROUND_MS >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: guards.mayBootstrap,
       awaitedPeer: guards.refusals.awaited?.description,
       bootstrapQuorum: options.bootstrapQuorum,
