@@ -30,7 +30,7 @@ const NEAR_MS = 5
 const MEASURE_PAUSE_MS = 20
 /** The time for the response to a probe, besides two round trips and the transfer of the requests before it. */
 const PROBE_TIMEOUT_MS = 500
-/** An upload counts as progressing for this long after the host has said so. */
+/** An upload counts as progressing for at least this long after the host has said so. */
 const PROGRESS_LASTS_MS = 1_000
 
 interface ChannelContext<Request, Welcome> {
@@ -94,7 +94,8 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
   #lastFrameMs = 0
   /** The connection's `receivedBytes` at the last frame. */
   #framedBytes = 0
-  #uploadsUntilMs = -Infinity
+  /** The checks for which an upload still counts as progressing. Counting them excuses a pause of this process. */
+  #uploadChecksLeft = 0
   #roundTripMs = Infinity
   #measurements = 0
   #measureAfterMs = -Infinity
@@ -119,7 +120,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (!this.open || this.verdict === 'silent') return false
     const partialBytes = (this.#connection?.receivedBytes ?? 0) - this.#framedBytes
     if (partialBytes >= PROGRESS_BYTES_MIN && this.#heartbeat?.isReceiving === true) return true
-    return this.#context.clock.now() < this.#uploadsUntilMs
+    return this.#uploadChecksLeft > 0
   }
 
   get verdict(): Probed['verdict'] {
@@ -362,9 +363,10 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
   readonly #check = (): void => {
     const now = this.#context.clock.now()
     this.#checkTimer = undefined
+    if (this.#uploadChecksLeft > 0) this.#uploadChecksLeft--
     for (const pending of this.#pending.matching(({ dueMs }) => dueMs <= now))
       if (!this.#extend(pending)) this.#onOverdue(pending)
-    if (this.open && this.#pending.size > 0) this.#scheduleCheck()
+    if (this.open && this.#pending.size + this.#uploadChecksLeft > 0) this.#scheduleCheck()
   }
 
   /** Forgets a request that is still unsent, or whose call has ended. Otherwise a late response is still of use. */
@@ -450,8 +452,11 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (id === WELCOME_RECORD) this.#onWelcome?.(reply)
     else if (id <= this.#lastId || !reply.ok) this.#settle(id, reply)
     else if (id === MESSAGE_RECORD) this.#context.onMessage?.(reply.body)
-    else if (id === PROGRESS_RECORD) this.#uploadsUntilMs = this.#lastFrameMs + PROGRESS_LASTS_MS
-    else if (id === CLUSTER_RECORD) {
+    else if (id === PROGRESS_RECORD) {
+      // The first check may come at once.
+      this.#uploadChecksLeft = PROGRESS_LASTS_MS / CHECK_MS + 1
+      if (this.open) this.#scheduleCheck()
+    } else if (id === CLUSTER_RECORD) {
       this.clusterIds = decodeUtf8(reply.body).split(' ')
       if (this.open && !this.#context.staysOpen(this.clusterIds))
         this.end('the cluster was replaced')

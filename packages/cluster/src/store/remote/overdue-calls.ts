@@ -15,17 +15,31 @@ import type { StoreRequest, StoreWelcome } from './protocol.ts'
  */
 const RETRY_WITHIN_MS = 1_000
 
-interface Call extends Attempts {
-  untilMs: number
+/** `isPending` is true if the attempt has timed out but the host may still respond. */
+type Respond = (reply: Reply, isPending?: boolean) => void
+
+class Call implements Attempts {
+  readonly unanswered: Attempts['unanswered'] = []
   /** The connection that the latest attempt used. */
-  link: Link<StoreRequest, StoreWelcome>
-  /**
-   * The callback of the latest attempt. `isPending` is true if the attempt has timed out but the
-   * host may still respond.
-   */
-  respond(reply: Reply, isPending?: boolean): void
+  link!: Link<StoreRequest, StoreWelcome>
+  /** The callback of the latest attempt. */
+  respond!: Respond
+  /** When the latest attempt times out. */
+  dueMs = 0
+  /** When the latest attempt got its response, or was told of its timeout. */
+  endedMs: number | undefined
   /** A successful response. If it arrives between two attempts, it is kept here for the next one. */
-  response?: Reply
+  response: Reply | undefined
+  readonly #clock: Clock
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** A pause of this process delays the report of the timeout, and the retry with it. */
+  get untilMs(): number {
+    return Math.max(this.dueMs, this.endedMs ?? this.#clock.now()) + RETRY_WITHIN_MS
+  }
 }
 
 export class OverdueCalls {
@@ -53,17 +67,15 @@ export class OverdueCalls {
    * Sends a batch of commands or a query. `respond` can be called twice: first with a timeout
    * error, and then with a successful response that has arrived late.
    */
-  send(
-    link: Link<StoreRequest, StoreWelcome>,
-    request: StoreRequest,
-    respond: Call['respond'],
-  ): void {
-    const call: Call = this.#take(request) ?? { untilMs: 0, unanswered: [], link, respond }
+  send(link: Link<StoreRequest, StoreWelcome>, request: StoreRequest, respond: Respond): void {
+    const call = this.#take(request) ?? new Call(this.#clock)
     if (call.response !== undefined) return respond(call.response)
-    call.untilMs = this.#clock.now() + request.timeoutMs + RETRY_WITHIN_MS
+    call.dueMs = this.#clock.now() + request.timeoutMs
+    call.endedMs = undefined
     call.link = link
     call.respond = respond
     const onReply = (reply: Reply): void => {
+      call.endedMs ??= this.#clock.now()
       if (reply.ok) {
         call.response = reply
         return call.respond(reply)
