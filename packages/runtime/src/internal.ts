@@ -80,7 +80,7 @@ export {
   checkBootstrapQuorum,
   reachedQuorum,
 } from './bootstrap/quorum.ts'
-export { setGraceTimer } from './bootstrap/grace-timer.ts'
+export { setRunningTimer } from './time/running-timer.ts'
 export { BEFORE_DROP } from './snapshot/closing-snapshots.ts'
 export { defaultLogger } from './health/default-logger.ts'
 export { addHealthCheck, addQuotaCheck, withPeerFaults } from './time/diagnostics.ts'

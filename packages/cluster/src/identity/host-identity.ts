@@ -5,7 +5,7 @@ import { finishesWithin } from '@quorate/core/internal'
 import type { GuardHandle } from '@quorate/runtime'
 import { hostsInUse, hostsWithReplicas } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS, setGraceTimer } from '@quorate/runtime/internal'
+import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS, setRunningTimer } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import {
   adoptsPeer,
@@ -262,7 +262,7 @@ export class HostIdentity implements KvIdentity {
     const delayMs = this.#startDelayMs()
     if (delayMs > 0) {
       logger.info({ delayMs }, 'waiting for hosts of an existing cluster before creating a new one')
-      const timer = setGraceTimer(clock, delayMs, () => this.#delayed.resolve())
+      const timer = setRunningTimer(clock, delayMs, () => this.#delayed.resolve())
       await this.#delayed.promise
       timer.cancel()
     }

@@ -3,6 +3,7 @@
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
 import { CallTable, shownAddress } from '@quorate/core/internal'
+import { setRunningTimer } from '@quorate/runtime/internal'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
@@ -30,7 +31,7 @@ const NEAR_MS = 5
 const MEASURE_PAUSE_MS = 20
 /** The time for the response to a probe, besides two round trips and the transfer of the requests before it. */
 const PROBE_TIMEOUT_MS = 500
-/** An upload counts as progressing for at least this long after the host has said so. */
+/** An upload counts as progressing for this long after the host has said so. */
 const PROGRESS_LASTS_MS = 1_000
 
 interface ChannelContext<Request, Welcome> {
@@ -94,8 +95,8 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
   #lastFrameMs = 0
   /** The connection's `receivedBytes` at the last frame. */
   #framedBytes = 0
-  /** The checks for which an upload still counts as progressing. Counting them excuses a pause of this process. */
-  #uploadChecksLeft = 0
+  /** Runs while an upload counts as progressing. */
+  #uploadTimer: Timer | undefined
   #roundTripMs = Infinity
   #measurements = 0
   #measureAfterMs = -Infinity
@@ -120,7 +121,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (!this.open || this.verdict === 'silent') return false
     const partialBytes = (this.#connection?.receivedBytes ?? 0) - this.#framedBytes
     if (partialBytes >= PROGRESS_BYTES_MIN && this.#heartbeat?.isReceiving === true) return true
-    return this.#uploadChecksLeft > 0
+    return this.#uploadTimer !== undefined
   }
 
   get verdict(): Probed['verdict'] {
@@ -363,10 +364,9 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
   readonly #check = (): void => {
     const now = this.#context.clock.now()
     this.#checkTimer = undefined
-    if (this.#uploadChecksLeft > 0) this.#uploadChecksLeft--
     for (const pending of this.#pending.matching(({ dueMs }) => dueMs <= now))
       if (!this.#extend(pending)) this.#onOverdue(pending)
-    if (this.open && this.#pending.size + this.#uploadChecksLeft > 0) this.#scheduleCheck()
+    if (this.open && this.#pending.size > 0) this.#scheduleCheck()
   }
 
   /** Forgets a request that is still unsent, or whose call has ended. Otherwise a late response is still of use. */
@@ -452,15 +452,19 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (id === WELCOME_RECORD) this.#onWelcome?.(reply)
     else if (id <= this.#lastId || !reply.ok) this.#settle(id, reply)
     else if (id === MESSAGE_RECORD) this.#context.onMessage?.(reply.body)
-    else if (id === PROGRESS_RECORD) {
-      // The first check may come at once.
-      this.#uploadChecksLeft = PROGRESS_LASTS_MS / CHECK_MS + 1
-      if (this.open) this.#scheduleCheck()
-    } else if (id === CLUSTER_RECORD) {
+    else if (id === PROGRESS_RECORD) this.#onProgress()
+    else if (id === CLUSTER_RECORD) {
       this.clusterIds = decodeUtf8(reply.body).split(' ')
       if (this.open && !this.#context.staysOpen(this.clusterIds))
         this.end('the cluster was replaced')
     }
+  }
+
+  #onProgress(): void {
+    if (!this.open) return
+    const end = (): void => (this.#uploadTimer = undefined)
+    this.#uploadTimer?.cancel()
+    this.#uploadTimer = setRunningTimer(this.#context.clock, PROGRESS_LASTS_MS, end)
   }
 
   end(reason: string): void {
@@ -475,6 +479,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     this.#queue.clear()
     this.#heartbeat?.stop()
     this.#checkTimer?.cancel()
+    this.#uploadTimer?.cancel()
     this.#queue = this.#checkTimer = undefined
     const why = `the connection to ${shownAddress(this.address)} was lost: ${reason}`
     for (const { id, isSent } of this.#pending.matching())

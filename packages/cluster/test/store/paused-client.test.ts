@@ -57,6 +57,6 @@ test('an upload without further progress no longer counts as a transfer', async 
   const { clock, link } = await uploadingClient()
   clock.advance(999)
   expect(link.isTransferring).toBe(true)
-  clock.advance(501)
+  clock.advance(1)
   expect(link.isTransferring).toBe(false)
 })

@@ -4,7 +4,6 @@ import { membersOf } from '@quorate/core'
 import type { GroupId, Membership, NodeId, Timer } from '@quorate/core'
 import type { ReplicaOptions } from '../api/host.ts'
 import { decideGroup } from '../bootstrap/decide.ts'
-import { setGraceTimer } from '../bootstrap/grace-timer.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '../bootstrap/quorum.ts'
 import { BOOTSTRAP_SERVICE, involves } from '../bootstrap/reports.ts'
@@ -13,6 +12,7 @@ import { SUPERVISED } from '../bootstrap/supervised.ts'
 import type { AddressBook } from '../members/address-book.ts'
 import { algorithmRefusal } from '../members/algorithms.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
+import { setRunningTimer } from '../time/running-timer.ts'
 import { ignore } from '../time/waiting.ts'
 import { GroupReports } from './group-reports.ts'
 import type { ReportsContext } from './group-reports.ts'
@@ -79,7 +79,7 @@ export class GroupStarts implements Asker {
     if (redialMs <= 0 || this.#isClosed) return
     this.mayBeDialed = true
     const { clock } = this.#context
-    this.#redialTimer = setGraceTimer(clock, redialMs, () => (this.mayBeDialed = false))
+    this.#redialTimer = setRunningTimer(clock, redialMs, () => (this.mayBeDialed = false))
   }
 
   /** A replica has opened. */
@@ -233,7 +233,11 @@ export class GroupStarts implements Asker {
   #beginGrace(): void {
     if (this.#isClosed) return
     const { clock } = this.#context
-    this.#graceTimer ??= setGraceTimer(clock, BOOTSTRAP_GRACE_MS, () => (this.#isGraceOver = true))
+    this.#graceTimer ??= setRunningTimer(
+      clock,
+      BOOTSTRAP_GRACE_MS,
+      () => (this.#isGraceOver = true),
+    )
   }
 
   #scheduleRound(): void {
