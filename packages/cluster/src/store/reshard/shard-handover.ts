@@ -100,12 +100,12 @@ export class ShardHandover {
   }
 
   /**
-   * Returns the entry to propose. Only an `own` entry, which makes a new shard start serving, may
-   * need a change. Its `declared` field holds the old shards' store version and initial state.
+   * Fills in the `declared` field (the store's version and initial state) of an `own` entry, which
+   * makes a new shard start serving. Other entries are returned unchanged.
    *
-   * An `own` entry without `copy` follows a forced recovery from the loss of a quorum. The old
-   * shards may then have lost their data. If such an entry also lacks `declared`, this method fills
-   * in that field from this host's definition of the store.
+   * `declared` normally comes from the old shards, but they may have lost their data in a forced
+   * recovery from a quorum loss. Only then does the entry lack its `copy` field. If both fields are
+   * absent, `declared` is taken from this host's definition of the store.
    */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry

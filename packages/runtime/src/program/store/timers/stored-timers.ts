@@ -30,8 +30,8 @@ export interface StoredTimer extends Invocation {
  * held by the task's outcome timer. `task` is the task's name, and `bytes` is how much the result
  * made the state grow.
  *
- * A timer is deleted when it fires, and its command may reuse the freed space without a quota
- * check. The `bytes` of an overdraft do not count as freed space.
+ * When a timer fires, it is deleted, and its command may reuse the freed space without a quota
+ * check. An overdraft's `bytes` are subtracted from that space, because they never fit in the quota.
  */
 export interface Overdraft {
   readonly task: string
