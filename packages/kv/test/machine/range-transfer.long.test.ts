@@ -50,6 +50,8 @@ class World {
   doneAnyway = false
   calls = 0
   late: (() => void)[] = []
+  /** Whether some steps arrive twice. The second arrival of a piece is refused, which can end the attempt. */
+  repeatsSteps = true
   timeMs = 1_000
   /** If set, writes append new keys from this number on. */
   nextKey: number | undefined
@@ -115,7 +117,8 @@ class World {
         const { epoch = Number.MAX_SAFE_INTEGER } = command
         const payload = encodeCommand({ ...command, shard, epoch, timeMs: this.timeMs })
         this.onStep(command, payload)
-        if (this.random.below(4) === 0) this.late.push(() => this.apply(shard, payload))
+        if (this.random.below(4) === 0 && this.repeatsSteps)
+          this.late.push(() => this.apply(shard, payload))
         return step(() => {
           const result = this.apply(shard, payload)
           if (!result.ok) throw new Error(result.message)
@@ -271,6 +274,17 @@ async function toTheEnd(
   }
 }
 
+/** Reads the giver's feed without faults. A restart of the giver begins a new one. */
+function lastingFeed(world: World): NonNullable<RangeTransferContext['readFeed']> {
+  const feeds = new Map<ShardMachine, RangeFeed>()
+  return (request) => {
+    const machine = world.machines[GIVER] as ShardMachine
+    const feed = feeds.get(machine) ?? new RangeFeed(machine, new ManualClock(), 'a')
+    feeds.set(machine, feed)
+    return Promise.resolve().then(() => decodeFeedPage(feed.answer(request, Infinity)))
+  }
+}
+
 async function check(world: World, at: string): Promise<void> {
   const calls = await toTheEnd(world, held(at))
   for (const arrive of world.late.splice(0)) arrive()
@@ -305,17 +319,38 @@ describe('keys on their way from one shard to another', () => {
     }
   })
 
-  test('arrive although keys are appended faster than pages are read', async () => {
-    const world = fresh(0)
-    world.nextKey = 100_000
+  test.each([
+    ['in the first attempt', -1],
+    ['after a failed attempt', 12],
+  ])('arrive although keys are appended faster than pages are read, %s', async (_, failAt) => {
+    const world = Object.assign(fresh(0), { nextKey: 100_000, repeatsSteps: false, failAt })
     world.onStep = () => {
-      if (world.calls > 200) throw new Error('the copy does not end')
+      if (world.calls > 1_000) throw new Error('the copy does not end')
       for (let left = 20; left > 0; left--) world.write()
     }
-    const feed = new RangeFeed(world.machines[GIVER] as ShardMachine, new ManualClock(), 'a')
-    await toTheEnd(world, held('k30'), {
-      readFeed: async (request) => decodeFeedPage(feed.answer(request, Infinity)),
-    })
+    await toTheEnd(world, held('k30'), { readFeed: lastingFeed(world) })
+    expect(world.served()).toEqual(world.model)
+  })
+
+  test('stay deleted if the last of them were deleted between two attempts', async () => {
+    const world = Object.assign(fresh(0), { repeatsSteps: false })
+    const [giver, taker] = world.machines as [ShardMachine, ShardMachine]
+    world.nextKey = 900_000
+    for (let left = 40; left > 0; left--) world.write()
+    world.nextKey = undefined
+    const appended = [...world.model.keys()].filter((key) => key.startsWith('z'))
+    world.onStep = ({ type }) => {
+      if (type !== 'yield') return
+      expect(taker.info().keys).toBeGreaterThan(appended.length)
+      world.onStep = () => {}
+      const at = { shard: GIVER, epoch: giver.epoch, session: world.sessions[GIVER] as number }
+      const removals = appended.map((key) => remove(key))
+      world.apply(GIVER, transaction({ ...at, seq: ++world.seqs[GIVER]! }, removals))
+      for (const key of appended) world.model.delete(key)
+      throw new Error('crash')
+    }
+    await toTheEnd(world, held('k30'), { readFeed: lastingFeed(world) })
+    expect(appended.filter((key) => world.model.has(key))).toEqual([])
     expect(world.served()).toEqual(world.model)
   })
 
@@ -438,7 +473,9 @@ describe('keys on their way from one shard to another', () => {
       expect(isUrgent).toBe(isGiven)
       urgent.push(isUrgent)
     }
-    await toTheEnd(world, held('k30'), { limitRate })
+    // The changes of a feed are never limited.
+    const readFeed = (): Promise<never> => Promise.reject(new Error('no feed'))
+    await toTheEnd(world, held('k30'), { limitRate, readFeed })
     expect(new Set(urgent)).toEqual(new Set([false, true]))
   })
 

@@ -13,7 +13,7 @@ export const CALL: CallOptions = { timeoutMs: CALL_MS }
 const COPY_MAX_MS = 60_000
 const KEYS_PER_PAGE = 2_048
 /** With the overhead of its entries, a page usually fits into one piece. */
-export const PAGE_BYTES = 245_760
+const PAGE_BYTES = 245_760
 
 /** The tools of a copy. */
 export interface CopyContext extends TimeShiftContext {
@@ -63,6 +63,18 @@ export function readPage(
   const bounds = { start, end, reverse: false, keysOnly }
   const limits = { limit: KEYS_PER_PAGE, bytesMax: PAGE_BYTES }
   return router.query(shard, { type: 'sent', ...bounds, ...limits }, options, 'copying keys')
+}
+
+/** The last stored key of a range, whether or not the shard serves it. */
+export async function readLastKey(
+  { router }: CopyContext,
+  shard: ShardId,
+  range: ByteRange,
+  options: CallOptions,
+): Promise<Uint8Array | undefined> {
+  const last = { ...range, reverse: true, keysOnly: true, limit: 1, bytesMax: PAGE_BYTES }
+  const { entries } = await router.query(shard, { type: 'sent', ...last }, options, 'copying keys')
+  return entries[0]?.key
 }
 
 /** Where the next page starts; `undefined` after the last page. */

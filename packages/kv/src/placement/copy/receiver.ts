@@ -3,7 +3,7 @@ import { defined } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { ByteRange, SentEntry, TransferStep } from '../../machine/range-transfer-command.ts'
 import type { DoneResult } from '../../routing/router.ts'
-import { CALL, readPage } from './context.ts'
+import { CALL, readLastKey, readPage } from './context.ts'
 import type { CopyContext, SentPage } from './context.ts'
 
 /** Most entries of one piece, and most bytes of it: no more than half of what a command may have. */
@@ -67,6 +67,11 @@ export class Receiver {
   async page(range: ByteRange): Promise<SentPage> {
     await this.#installing
     return readPage(this.#context, this.shard, range, true, this.#copying)
+  }
+
+  async lastKey(range: ByteRange): Promise<Uint8Array | undefined> {
+    await this.#installing
+    return readLastKey(this.#context, this.shard, range, this.#copying)
   }
 
   /** Lets the shard serve its keys, with revisions above `floor`, and with at least the epoch `next`. */

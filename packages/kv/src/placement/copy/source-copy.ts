@@ -10,7 +10,7 @@ import type { RangeJson } from '../../machine/key-range.ts'
 import type { ByteRange, SentEntry } from '../../machine/range-transfer-command.ts'
 import type { FeedPage, FeedRequest } from '../../protocol/range-feed.ts'
 import { hasLifetime, isEitherAhead, shifted, timeShiftMs } from '../ranges/time-shift.ts'
-import { PAGE_BYTES, afterKey, nextStart, readPage, stopped } from './context.ts'
+import { afterKey, nextStart, readLastKey, readPage, stopped } from './context.ts'
 import type { CopyContext, SentPage } from './context.ts'
 import type { Receiver } from './receiver.ts'
 
@@ -98,16 +98,8 @@ export class SourceCopy {
 
   /** Copies the range to empty targets, up to its present last key, and resolves with the number of keys. */
   async #fill(): Promise<number> {
-    const { router, isStopped } = this.#context
-    const query = {
-      type: 'sent',
-      ...this.#range,
-      reverse: true,
-      keysOnly: true,
-      limit: 1,
-      bytesMax: PAGE_BYTES,
-    } as const
-    const [final] = (await router.query(this.shard, query, this.#copying, 'copying keys')).entries
+    const { isStopped } = this.#context
+    const final = await readLastKey(this.#context, this.shard, this.#range, this.#copying)
     let count = 0
     for (let { start } = this.#range, pages = 1; ; pages++) {
       if (isStopped()) throw stopped()
@@ -116,10 +108,10 @@ export class SourceCopy {
       await this.#send(entries)
       count += entries.length
       const last: SentEntry | undefined = entries.at(-1)
-      if (!more || !last || !final || compareBytes(last.key, final.key) >= 0) return count
+      if (!more || !last || !final || compareBytes(last.key, final) >= 0) return count
       start = afterKey(last.key)
       if (pages % FEED.everyPages === 0)
-        await this.#copyChanged(FEED.pagesMax, { start: last.key, end: final.key })
+        await this.#copyChanged(FEED.pagesMax, { start: last.key, end: final })
     }
   }
 
@@ -150,18 +142,28 @@ export class SourceCopy {
 
   /** Makes the entries of the targets those of the source; resolves with how many differed. */
   async #copy(): Promise<number> {
+    // Keys that are appended during the pass are left to the feed or a later pass, or this one might never end.
+    const end = this.isGiven ? this.#range.end : await this.#presentEnd()
     let changes = 0
     let start: Uint8Array | undefined = this.#range.start
     while (start !== undefined) {
       if (this.#context.isStopped()) throw stopped()
-      const page = await this.#page(start, this.#range.end, true)
+      const page = await this.#page(start, end, true)
       const next: Uint8Array | undefined = nextStart(page)
-      const there = await this.#versions(start, next ?? this.#range.end)
+      const there = await this.#versions(start, next ?? end)
       changes += await this.#install(page.entries, there)
       await this.#copyChanged(FEED.pagesMax)
       start = next
     }
     return changes
+  }
+
+  /** The position after the last key of the source and its targets. A target may have keys that the source has deleted. */
+  async #presentEnd(): Promise<Uint8Array> {
+    const keys = await forEvery([...this.#receivers.values()], (to) => to.lastKey(this.#range))
+    keys.push(await readLastKey(this.#context, this.shard, this.#range, this.#copying))
+    const sorted = keys.filter((key) => key !== undefined).sort(compareBytes)
+    return afterKey(sorted.at(-1) ?? this.#range.start)
   }
 
   /** Updates the targets' part of a page to that of the source. */
