@@ -27,7 +27,8 @@ describe.each(sampledCases(['raft', 'paxos'] as const))('a resharded store over 
       const result = await kvSweep(name, 'reshards', usual, storage, storage !== undefined)
       expect(result.failures.join('\n\n')).toBe('')
       expect(result.decided).toBeGreaterThanOrEqual(Math.floor(result.schedules * 0.8))
-      if (result.schedules < usual) return
+      // The coverage is checked for the fixed seeds. Twelve other schedules often lack one kind of event.
+      if (result.schedules < usual || process.env.SOAK_SEED !== undefined) return
       expect(result.happened['reshard steps']).toBeGreaterThan(result.schedules)
       for (const kind of ['crash', 'partition', 'join', 'consensus', 'moved', 'watched to the end'])
         expect(result.happened).toHaveProperty([kind])
