@@ -325,7 +325,7 @@ describe('keys on their way from one shard to another', () => {
   ])('arrive although keys are appended faster than pages are read, %s', async (_, failAt) => {
     const world = Object.assign(fresh(0), { nextKey: 100_000, repeatsSteps: false, failAt })
     world.onStep = () => {
-      if (world.calls > 1_000) throw new Error('the copy does not end')
+      if (world.calls > 200) throw new Error('the copy does not end')
       for (let left = 20; left > 0; left--) world.write()
     }
     await toTheEnd(world, held('k30'), { readFeed: lastingFeed(world) })
