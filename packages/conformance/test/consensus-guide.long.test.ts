@@ -120,3 +120,13 @@ it('is found out by every check that it can fail', () => {
     'forgets the second time that it forgot',
   ])
 })
+
+it('finds a nondeterministic core whatever broken cores ran before it', () => {
+  const broken = brokenCores.find(({ name }) => name === 'depends on more than its inputs')
+  const check = consensusChecks.find(({ name }) => name === broken?.fails)
+  if (broken === undefined || check === undefined) throw new Error('no such broken core')
+  for (let run = 0; run < 100; run++) {
+    const consensus = broken.breaks(primary())
+    expect(() => runConsensusCheck(check, { consensus, supports })).toThrow('a second run differs')
+  }
+})

@@ -157,6 +157,7 @@ export const brokenCores: readonly BrokenCore[] = FAILS.map(([name, fails, only]
 function withDefect(consensus: ConsensusFactory, defect: Defect): ConsensusFactory {
   const { name, wireVersion, format, codec } = consensus
   const formers = new Formers()
+  const shared: Patient['shared'] = { chance: 0 }
   return {
     name,
     wireVersion,
@@ -165,7 +166,8 @@ function withDefect(consensus: ConsensusFactory, defect: Defect): ConsensusFacto
     create(given) {
       const former = formers.before(given)
       const init = defect.init?.(given, former) ?? given
-      const patient: Patient = { init, former, core: consensus.create(init), notes: new Map() }
+      const core = consensus.create(init)
+      const patient: Patient = { init, former, core, notes: new Map(), shared }
       formers.add(patient)
       return new DefectiveCore(patient, defect)
     },

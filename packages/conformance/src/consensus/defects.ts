@@ -24,6 +24,8 @@ export interface Patient {
   readonly core: ConsensusCore
   /** Notes of the defect, for this core alone. */
   readonly notes: Map<string, unknown>
+  /** State that all cores of one factory share, which a correct core must never have. Other factories do not see it. */
+  readonly shared: { chance: number; heard?: unknown }
 }
 
 /** One fault. Absent members leave the core correct. */
@@ -102,9 +104,9 @@ function completesRefill(effects: Effects, _input: Input, { notes }: Patient): E
 /** The defects by name. */
 export const defects: Readonly<Record<string, Defect>> = {
   'depends on more than its inputs': {
-    effects(effects) {
-      chance = (Math.imul(chance, 1_103_515_245) + 12_345) >>> 0
-      if (chance < 2 ** 31) return effects
+    effects(effects, _input, { shared }) {
+      shared.chance = (Math.imul(shared.chance, 1_103_515_245) + 12_345) >>> 0
+      if (shared.chance < 2 ** 31) return effects
       const send = effects.send.toReversed()
       return { ...effects, send, sendAfterPersist: effects.sendAfterPersist.toReversed() }
     },
@@ -151,7 +153,7 @@ export const defects: Readonly<Record<string, Defect>> = {
     },
     effects(effects, input, patient) {
       const said = effects.send[0]?.message ?? effects.sendAfterPersist[0]?.message
-      heard = said ?? heard
+      const heard = (patient.shared.heard = said ?? patient.shared.heard)
       if (input.type !== 'tick' || !unaddressed(patient) || heard === undefined) return effects
       return { ...effects, send: [{ to: 'a', message: heard }] }
     },
@@ -339,10 +341,6 @@ export const defects: Readonly<Record<string, Defect>> = {
       init.recovered.lastIndex > 25 ? { ...init, recovered: withoutLast(init.recovered) } : init,
   },
 }
-
-/** Shared by all cores on purpose: what a core must never have. */
-let chance = 0
-let heard: unknown
 
 function unaddressed({ init, former, notes }: Patient): boolean {
   const joins = init.bootstrap === undefined && former === undefined
