@@ -100,7 +100,7 @@ catalog:
   valibot: 1.6.0
   vitepress: 1.6.4
   vitest: 4.1.12
-  ws: 8.23.0
+  ws: 8.23.4
   yaml: 2.9.1
   zod: 4.6.7
 
