@@ -1,11 +1,12 @@
 // The option checks of all packages. A misspelt option is never ignored: it is refused, with a suggestion.
 import { QuorateError } from './errors.ts'
+import { rejectRetiredValue } from './retired-options.ts'
 
 /** Names longer than this are not compared with others. */
 const NAME_LENGTH_MAX = 64
 
 /**
- * Refuses unknown options.
+ * Refuses unknown options, and the unsafe values of retired options.
  *
  * @param known - every option that there is
  * @param of - the name of the call for the error's message, such as `createHost`
@@ -13,8 +14,10 @@ const NAME_LENGTH_MAX = 64
  * also `details.nearest`; TypeError where the options are no object
  */
 export function rejectUnknownOptions(options: object, known: readonly string[], of: string): void {
-  for (const name of namesOf(options, of))
+  for (const name of namesOf(options, of)) {
+    rejectRetiredValue(options, name, of)
     if (!known.includes(name)) throw unknownOption(name, nearestName(name, known), known, of)
+  }
 }
 
 /** What {@link rejectMisspeltOptions} cannot tell from the spelling of a name. */
