@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
 import { isQuorateError } from '@quorate/core'
+import { addHostedStore } from '@quorate/core/internal'
 import { BlobStore } from './blob-store.ts'
 import type { HostedBlobs } from './blobs.ts'
 import { readIdentity, storageError, writeIdentity } from './blocks/directory.ts'
@@ -107,6 +108,7 @@ function compose(options: BlobsOptions): BlobStore {
   const store: BlobStore = new BlobStore(context, () =>
     context.tasks.run(options.signal, (signal) => join(context, files, unusedId, signal)),
   )
+  addHostedStore(context.host, `blobs ${context.name}`, store)
   return store
 }
 

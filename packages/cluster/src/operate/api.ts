@@ -9,20 +9,14 @@ import type { KvIdentity } from '../identity/host-identity.ts'
 export interface OperateOptions {
   /** The result of `createCluster` or `createKv`, or `kv.cluster`. */
   readonly cluster: Cluster | { readonly identity: KvIdentity } | undefined
-  /**
-   * What runs on the cluster: the results of `hostStore`, and topics or blob stores.
-   *
-   * The shutdown finishes their calls, and closes them in reverse order.
-   *
-   * @defaultValue none
-   */
+  /** @hidden */
   readonly stores?: readonly Pick<Closeable, 'close'>[] | undefined
   /**
-   * The registry to serve at `/metrics`, which `createHost` must have received as `metrics`.
+   * The registry to serve at `/metrics`, or `false` to serve none.
    *
-   * @defaultValue `/metrics` is not served
+   * @defaultValue the `prometheusMetrics()` that `createHost` has received as `metrics`
    */
-  readonly metrics?: PrometheusMetrics | undefined
+  readonly metrics?: PrometheusMetrics | false | undefined
   /**
    * Takes a backup in each period, on one host of the cluster. Pass it on every host.
    *
@@ -49,27 +43,28 @@ export interface OperateOptions {
    */
   readonly drainTimeoutMs?: number | undefined
   /**
-   * How long the shutdown waits for each added part to close, in milliseconds. At most 3,600,000.
+   * How long the shutdown waits for each added part to close, in milliseconds.
    *
-   * It then closes the next part, and finally rejects with `TIMEOUT`.
+   * It then closes the next part, and finally rejects with `TIMEOUT`. At most 3,600,000, or `Infinity`.
    *
-   * @defaultValue no limit
+   * @defaultValue `10_000` with `process`, and otherwise `Infinity`
    */
   readonly partTimeoutMs?: number | undefined
   /**
    * Whether to log unhandled promise rejections, instead of letting them end the process.
    *
-   * Set it in production. If a command forgets an `await`, one call can otherwise end the leader, and
-   * its retry the next leader. It applies to all rejections of the process, until the host has closed.
+   * If a command forgets an `await`, one call can otherwise end the leader, and its retry the next
+   * leader. It applies to all rejections of the process, until the host has closed.
    *
-   * @defaultValue `false`
+   * @defaultValue `true` with `process`
    */
   readonly logUnhandledRejections?: boolean | undefined
   /**
-   * Node's `process`, if the host should end it.
+   * Node's `process`. Pass it unless your program handles signals itself.
    *
    * `SIGTERM` and `SIGINT` then shut the host down, and the process exits with 0. After a failure,
-   * it exits with 1. A second signal ends the process at once.
+   * it exits with 1. A second signal ends the process at once. Unhandled rejections are logged, and
+   * the wait for each added part is limited.
    *
    * @defaultValue no signal is handled, and the process keeps running
    */

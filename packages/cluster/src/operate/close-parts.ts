@@ -43,7 +43,9 @@ export async function closeParts(plan: PartsPlan, how: AbortOptions | undefined)
   const waitFor = async (part: Part, closing: Promise<void>, limitMs: number): Promise<boolean> => {
     const ms = Math.min(slowMs, limitMs)
     if (await endsBefore(host, closing, ms)) return true
-    const advice = limitMs === Infinity && { advice: 'set partTimeoutMs to exit without it' }
+    const advice = limitMs === Infinity && {
+      advice: 'pass process or partTimeoutMs to exit without it',
+    }
     const fields = { alarm: 'shutdown', part: nameOf(part), ms, ...advice }
     host.logger.warn(fields, 'a part has not closed yet')
     return endsBefore(host, closing, limitMs - ms, how?.signal)

@@ -39,10 +39,10 @@ export class HostFailure {
   }
 
   /** Makes the host and the owner of `identity` fail together. The calls of `parts` then reject with the cause. */
-  link(identity: HostIdentity, parts: readonly object[]): void {
+  link(identity: HostIdentity, parts: () => readonly object[]): void {
     identity.refused.then(this.fail, this.fail)
     this.#onFailure((error) => {
-      for (const part of parts) ActiveCalls.fail(activeCalls(part), error)
+      for (const part of parts()) ActiveCalls.fail(activeCalls(part), error)
       identity.halt(error)
     })
   }

@@ -1,8 +1,9 @@
 // Gives a composed host the probes, the metrics response and the shutdown that `quorate serve` has.
-import { QuorateError, noMetrics } from '@quorate/core'
+import { QuorateError, closeAll, noMetrics } from '@quorate/core'
 import type { AbortOptions, Unsubscribe } from '@quorate/core'
-import { checkOptionNames, requirePart } from '@quorate/core/internal'
+import { checkOptionNames, hostedStores, requirePart } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
+import type { Host, PrometheusMetrics } from '@quorate/runtime'
 import { DRAIN_TIMEOUT_MS, drainBeforeSnapshots } from '@quorate/runtime/internal'
 import { added } from './added.ts'
 import type { Added } from './added.ts'
@@ -15,7 +16,7 @@ import { HostFailure } from './failure.ts'
 import { operatedStoreOf } from './operated-store.ts'
 import type { OperatedStore } from './operated-store.ts'
 import { METRICS_TYPE, Probes, metricsRenderer } from './probes.ts'
-import { exitWithHost } from './process-exit.ts'
+import { checkProcess, exitWithHost } from './process-exit.ts'
 import { shutDown } from './shutdown.ts'
 import { logUnhandledRejections } from './unhandled-rejections.ts'
 
@@ -35,17 +36,18 @@ const OUTSIDER = {
   message: 'this host has left the cluster, or has not been added yet',
 } as const
 const WAIT_MS_MAX = 3_600_000
+const PART_TIMEOUT_MS = 10_000
 const ORIGIN = /^https?:\/\/[^/]*/
 
 /**
  * Gives a composed host its health checks, its `/metrics` response and a graceful shutdown.
  *
  * The rules are those of `quorate serve`. Mount a handler of the result in your own HTTP server: the
- * call opens no port, and handles signals only if you pass `process`. Call it once per host, as soon
- * as the stores exist.
+ * call opens no port, and handles signals only if you pass `process`. Call it once per host. It
+ * covers all custom stores, topics and blob stores of the host, including those that start later.
  *
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
- * @throws `TypeError` if a store, `metrics` or `process` is another kind of object.
+ * @throws `TypeError` if `metrics` or `process` is another kind of object.
  * @throws `CONFLICT` if the cluster is already operated, as that of `openStore` is.
  *
  * @example
@@ -61,7 +63,7 @@ const ORIGIN = /^https?:\/\/[^/]*/
  * const transport = memoryNetwork().transport()
  * const host = await createHost({ id: 'a', storage: memoryStorage(), transport, metrics })
  * const cluster = await createCluster({ host, consensus: raft(), members: ['a'] })
- * const ops = operate({ cluster, metrics }) // add `stores`, and `process` to stop on SIGTERM
+ * const ops = operate({ cluster }) // in production, add `process`
  * const server = createServer((req, res) => ops.handle(req, res) || res.writeHead(404).end())
  * ops.add(server).listen(0, '127.0.0.1')
  * console.log(ops.respond('/livez')?.status) // → 200
@@ -72,19 +74,21 @@ export function operate(options: OperateOptions): Operations {
   const operated = checkOptions(options)
   operated.claim()
   const { host, readiness, identity, owner } = operated
-  const { stores: given = [], metrics, process, drainTimeoutMs = DRAIN_TIMEOUT_MS } = options
+  const { metrics = registryOf(host), process, drainTimeoutMs = DRAIN_TIMEOUT_MS } = options
+  const { partTimeoutMs = process && PART_TIMEOUT_MS, shutdownDelayMs } = options
   const failure = new HostFailure()
-  const stores = [...new Set([owner, ...given])]
+  const stores = (): Part[] => [...hostedStores(host).values()]
   failure.watchStorage(host)
-  failure.link(identity, stores)
+  failure.link(identity, () => [owner, ...stores()])
   operated.conflict.then(failure.fail, failure.fail)
   const open = [
     named('the host', host),
     named('the cluster', owner),
-    ...stores.slice(1).map((store, at) => failure.closeEarly(named(`store ${at + 1}`, store))),
+    failure.closeEarly(named('the stores', { close: (how) => closeAll(stores(), how) })),
     named('the leadership transfer', { close: (how) => drainBeforeSnapshots(host, how) }),
   ]
-  if (options.logUnhandledRejections) open.unshift(logUnhandledRejections(host.logger, process))
+  if (options.logUnhandledRejections ?? process !== undefined)
+    open.unshift(logUnhandledRejections(host.logger, process))
   const servers: Added[] = []
   const parts: Part[] = []
   if (options.backup !== undefined) operated.scheduleBackups(options.backup)
@@ -97,14 +101,15 @@ export function operate(options: OperateOptions): Operations {
     for (const server of servers) server.endKeepAlive?.()
     const stopServers = (): Promise<unknown> =>
       Promise.all(servers.flatMap(({ stop }) => stop?.(drainTimeoutMs, how?.signal) ?? []))
-    const plan = { ...options, host, readiness, failure, stores, open, added: parts, stopServers }
-    return (closing = shutDown(plan, how).finally(forgetSignals))
+    const limits = { shutdownDelayMs, drainTimeoutMs, partTimeoutMs }
+    const plan = { host, readiness, failure, stores: [owner, ...stores()], open, added: parts }
+    return (closing = shutDown({ ...plan, ...limits, stopServers }, how).finally(forgetSignals))
   }
   const forgetSignals: Unsubscribe | undefined =
     process && exitWithHost(process, host, failure, close)
 
   const probes = new Probes({ readiness: () => readiness.evaluate(), failure: () => failure.error })
-  const scrape = metrics && metricsRenderer(operated, metrics)
+  const scrape = metrics ? metricsRenderer(operated, metrics) : undefined
   return {
     ...handlersOf(probes, scrape),
     add(server) {
@@ -122,6 +127,10 @@ export function operate(options: OperateOptions): Operations {
     close,
     [Symbol.asyncDispose]: () => close(),
   }
+}
+
+function registryOf({ metrics }: Host): PrometheusMetrics | undefined {
+  return 'text' in metrics ? (metrics as PrometheusMetrics) : undefined
 }
 
 function handlersOf(
@@ -159,26 +168,23 @@ function headersOf({ type }: ProbeResponse): Record<string, string> {
 /** Checks the options, and returns the store that they name. */
 function checkOptions(options: OperateOptions): OperatedStore {
   checkOptionNames('operate', options, OPTIONS)
-  const { cluster, stores = [], metrics, process } = options
+  const { cluster, metrics, process } = options
   const invalid = (rule: string): Error => new QuorateError('INVALID_OPTIONS', `operate: ${rule}`)
   const operated = operatedStoreOf(cluster)
   if (operated === undefined)
     throw invalid('cluster must be the result of createCluster or createKv, such as cluster: kv')
-  if (!Array.isArray(options.stores ?? [])) throw invalid('stores must be an array')
-  for (const store of stores)
-    requirePart('a store of operate', store, ['close'], 'hostStore(cluster, definition)')
-  if (metrics !== undefined) {
+  if (metrics !== undefined && metrics !== false) {
     requirePart('the metrics of operate', metrics, ['text', 'gauge'], 'prometheusMetrics()')
     if (operated.host.metrics === noMetrics)
       throw invalid('the host reports no metrics: pass the same metrics to createHost')
   }
   checkBackupSchedule(options.backup)
-  if (process !== undefined)
-    requirePart('the process of operate', process, ['on', 'off', 'exit'], "Node's process")
+  checkProcess('operate', process)
   if (typeof (options.logUnhandledRejections ?? false) !== 'boolean')
     throw invalid('logUnhandledRejections must be true or false')
   for (const name of ['shutdownDelayMs', 'drainTimeoutMs', 'partTimeoutMs'] as const) {
     const ms = options[name] ?? 0
+    if (name === 'partTimeoutMs' && ms === Infinity) continue
     if (!(Number.isFinite(ms) && ms >= 0 && ms <= WAIT_MS_MAX))
       throw invalid(`${name} must be a number from 0 to ${WAIT_MS_MAX}, got ${String(ms)}`)
   }

@@ -49,7 +49,6 @@ test.each<[string, Partial<OperateOptions> & Record<string, unknown>]>([
   ['shutdownDelay', { shutdownDelay: 1 }],
   ['shutdownDelayMs must be', { shutdownDelayMs: -1 }],
   ['drainTimeoutMs must be', { drainTimeoutMs: Infinity }],
-  ['hostStore(cluster, definition)', { stores: [notesOf(1) as never] }],
   ['pass the same metrics to createHost', { metrics: prometheusMetrics() }],
   ["Node's process", { process: true as never }],
 ])('invalid options are refused with "%s", and leave the cluster usable', async (text, options) => {
@@ -85,10 +84,25 @@ test('a shutdown is unready first, serves during the delay, finishes calls, hand
   expect(clock.timers).toBe(0)
 })
 
+test('with metrics: false, /metrics is not served although the host has a registry', async () => {
+  const { ops } = (await operatedHosts(['a'], 1, { options: { metrics: false } })).on('a')
+  expect(ops.respond('/metrics')).toBeUndefined()
+})
+
+test('the shutdown finishes the calls of a store that started after operate, and closes it', async () => {
+  const cluster = await soleCluster()
+  const ops = operate({ cluster, drainTimeoutMs: 600_000 })
+  const notes = hostStore(cluster, notesOf(1))
+  const call = notes.key('a', { timeoutMs: 120_000 }).set('in flight')
+  await ops.close()
+  await expect(call).resolves.toBeUndefined()
+  await expect(notes.key('a').set('late')).rejects.toThrow('the store is closed')
+})
+
 test('an HTTP request in flight can still call a store, and an endless one does not block the shutdown', async () => {
   const cluster = await soleCluster()
   const notes = hostStore(cluster, notesOf(1))
-  const ops = operate({ cluster, stores: [notes], drainTimeoutMs: 600_000 })
+  const ops = operate({ cluster, drainTimeoutMs: 600_000 })
   const server = ops.add(createServer()).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`

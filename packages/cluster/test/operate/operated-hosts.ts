@@ -89,7 +89,7 @@ export async function operatedHosts(
     })
     const cluster = await createCluster({ host, consensus, members, rejoin })
     const notes = hostStore(cluster, notesOf(count))
-    const ops = operate({ cluster, stores: [notes], metrics, ...(id === 'a' && options) })
+    const ops = operate({ cluster, ...(id === 'a' && options) })
     return { host, metrics, notes, ops }
   }
   const start = async (id: string, rejoin = false, count = shards): Promise<void> => {

@@ -8,6 +8,7 @@ import { closeParts, named } from '../../src/operate/close-parts.ts'
 import { operatedHosts } from './operated-hosts.ts'
 
 const hung = { close: () => new Promise<void>(() => {}) }
+const fakeProcess = () => Object.assign(new EventEmitter(), { exit() {} })
 
 test('without partTimeoutMs, a slow part is logged, and the host stays open until the part has closed', async () => {
   const { clock, messages, run, on } = await operatedHosts(['a'], 1)
@@ -24,10 +25,13 @@ test('without partTimeoutMs, a slow part is logged, and the host stays open unti
   expect([host.status, closed]).toEqual(['closed', ['queue', 'pool', 'shutdown']])
 })
 
-test.each(['partTimeoutMs', 'an abort'])(
+test.each(['partTimeoutMs', 'the limit that process implies', 'an abort'])(
   'after %s, the rest closes without a hung part',
   async (by) => {
-    const options = by === 'partTimeoutMs' ? { partTimeoutMs: 100 } : {}
+    const options = {
+      ...(by === 'partTimeoutMs' && { partTimeoutMs: 100 }),
+      ...(by.includes('process') && { process: fakeProcess() }),
+    }
     const { run, on } = await operatedHosts(['a'], 1, { options })
     const { ops, host } = on('a')
     let isClosed = false
@@ -60,13 +64,15 @@ test("a part that waits for a hung disk is named, and the host's other parts clo
   await ended
 })
 
-test.each([true, undefined])(
-  'with logUnhandledRejections %s, the host handles rejections accordingly until it has closed',
+test.each([undefined, false])(
+  'with process and logUnhandledRejections %s, the host handles rejections accordingly until it has closed',
   async (logUnhandledRejections) => {
-    const process = Object.assign(new EventEmitter(), { exit() {} })
+    const process = fakeProcess()
     const options = { process, logUnhandledRejections }
     const { run, on } = await operatedHosts(['a'], 1, { options })
-    expect(process.emit('unhandledRejection', new Error('stray'))).toBe(!!logUnhandledRejections)
+    expect(process.emit('unhandledRejection', new Error('stray'))).toBe(
+      logUnhandledRejections ?? true,
+    )
     await run(on('a').ops.close())
     expect(process.eventNames()).toEqual([])
   },

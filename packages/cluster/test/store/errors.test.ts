@@ -91,6 +91,6 @@ test('a remote caller gets any JSON code, details only of an ApplicationError, a
     expect(explained).toBeInstanceOf(ApplicationError)
     expect(explained).toMatchObject({ code: 409, details: { free: ['1A', 'x'] } })
     expect((await call('explain', 5_000)).message).toContain('at most 4096 characters')
-    await expect(timers.list({ limit: 1 }, 5_000)).rejects.toThrow('pass allowAdmin')
+    await expect(timers.list({ limit: 1 }, 5_000)).rejects.toThrow('or allowAdmin')
     await client.close()
   }))

@@ -7,6 +7,7 @@ import { ClusterTime, SharedTimers, readinessRuleOf } from '@quorate/cluster/int
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
 import { closeAll, defaultLimits, membershipOf, QuorateError } from '@quorate/core'
 import {
+  addHostedStore,
   checkInteger,
   rejectUnknownOptions,
   requirePart,
@@ -225,6 +226,7 @@ export async function createLogOn(
     onClose(registerBackupSection(host, new TopicsSection(context, placement, calls)))
     const log = new LogClient(calls, bufferBytes)
     brokers.set(log, broker)
+    addHostedStore(host, `topics ${name}`, log)
     return log
   } catch (error) {
     await Promise.allSettled([closeAll(open)])

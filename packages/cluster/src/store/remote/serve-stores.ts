@@ -22,6 +22,7 @@ import { StreamServer } from '../../streams/stream-server.ts'
 import type { HostedStore } from '../hosted-store.ts'
 import type { StoreRecordAction } from '../records/record-requests.ts'
 import type { StoreClient } from '../store-client.ts'
+import { clientsOf } from '../tasks/host-clients.ts'
 import type { PerKeyClient } from '../typing/clients.ts'
 import { clusterActionOf, parseClusterRequest, runClusterRequest } from './cluster-requests.ts'
 import type { ClusterAction } from './cluster-requests.ts'
@@ -52,8 +53,13 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * option `managed`, or the result of `createCluster`.
    */
   readonly cluster: Cluster | undefined
-  /** The stores to serve, as returned by `hostStore` or `store.use` on `cluster`. */
-  readonly stores: readonly Served[]
+  /**
+   * The stores to serve, as returned by `hostStore` or `store.use` on `cluster`.
+   *
+   * @defaultValue The server is for operators only. It serves all stores that the host runs so far,
+   *   and `allowOperator` must allow every request.
+   */
+  readonly stores?: readonly Served[] | undefined
   /**
    * The listener that accepts clients, such as `webSocketListener({ port, path: '/stores' })`. The
    * user of a connection becomes `this.user` in commands and queries.
@@ -83,12 +89,32 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: StoreAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
+   * Decides whether a client may act as an operator, for example with the `quorate` command.
+   *
+   * It is the default of `allowAdmin`, `allowRecords` and `allowCluster`. These requests can read and
+   * remove all data, so check `connection.identity`, unless the listener accepts only operators. Only
+   * `true` allows the request.
+   *
+   * @defaultValue These requests are refused.
+   *
+   * @example
+   * ```ts
+   * import type { ServeStoresOptions } from '@quorate/cluster'
+   *
+   * const allowOperator: ServeStoresOptions['allowOperator'] = (_, { identity }) =>
+   *   identity === 'operator'
+   * ```
+   */
+  readonly allowOperator?:
+    | ((action: { readonly operation: string }, connection: Connection) => MaybePromise<boolean>)
+    | undefined
+  /**
    * Decides whether an operator may list, cancel, retry or dismiss timers and tasks. `allow` is not
    * called for these requests.
    *
    * Only `true` allows the request.
    *
-   * @defaultValue These requests are refused.
+   * @defaultValue `allowOperator`
    */
   readonly allowAdmin?:
     | ((action: StoreAdminAction, connection: Connection) => MaybePromise<boolean>)
@@ -99,7 +125,7 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    *
    * These requests bypass the store's functions. Only `true` allows the request.
    *
-   * @defaultValue These requests are refused.
+   * @defaultValue `allowOperator`
    */
   readonly allowRecords?:
     | ((action: StoreRecordAction, connection: Connection) => MaybePromise<boolean>)
@@ -119,7 +145,7 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * If this function allows the `status` operation, an operator can connect and send these requests
    * even if `allow` refuses the connection.
    *
-   * @defaultValue These requests are refused.
+   * @defaultValue `allowOperator`
    *
    * @example
    * ```ts
@@ -190,6 +216,7 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
   listener: true,
   advertise: true,
   allow: true,
+  allowOperator: true,
   allowAdmin: true,
   allowRecords: true,
   allowCluster: true,
@@ -277,7 +304,7 @@ export async function startServer(
  * for use in error messages.
  */
 export function contextOf(of: string, options: ServeStoresOptions<unknown>): ServerContext {
-  const { stores, listener, advertise = '', authorizeCalls = true } = options
+  const { stores = [], listener, advertise = '', authorizeCalls = true } = options
   requirePart(
     `the cluster of ${of}`,
     options.cluster,
@@ -298,15 +325,23 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
   const checkOf = <Action extends { readonly operation: string }>(
     ...names: [string, string]
   ): PolicyCheck<Action> | undefined => policyCheck(of, options, names, host.logger)
-  const check = checkOf<StoreAction>('allow', 'authorize')
+  const operator = policyCheck(of, options, ['allowOperator'], host.logger)
+  const clients = checkOf<StoreAction>('allow', 'authorize')
+  const isForOperators = options.stores === undefined
+  if (isForOperators && (operator === undefined || clients !== undefined)) {
+    const message = `${of}: stores must be an array; only a server for operators, with allowOperator and without allow, may omit it`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const check = isForOperators ? operator : clients
+  const served: readonly unknown[] = isForOperators ? clientsOf(host) : stores
   return {
     host,
-    authorizeAdmin: checkOf('allowAdmin', 'authorizeAdmin') ?? refuseAdmin,
-    authorizeRecords: checkOf('allowRecords', 'authorizeRecords') ?? refuseRecords,
+    authorizeAdmin: checkOf('allowAdmin', 'authorizeAdmin') ?? operator ?? refuseAdmin,
+    authorizeRecords: checkOf('allowRecords', 'authorizeRecords') ?? operator ?? refuseRecords,
     operate: refuseCluster,
     authorize: (action, connection) =>
       authorizeCalls || action.name === undefined ? check?.(action, connection) : undefined,
-    gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
+    gateways: new Map(served.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
     frames: new FrameBuilder(),
     streams: new StreamServer<Watcher>({
       clock: host.clock,
@@ -327,14 +362,11 @@ function operatorContextOf(
   options: ServeStoresOptions<unknown>,
 ): Pick<ServerContext, 'operate' | 'admitOperator' | 'hasKeys'> {
   const cluster = options.cluster as Cluster
-  const check = policyCheck<ClusterAction>(
-    'serveStores',
-    options,
-    ['allowCluster'],
-    cluster.host.logger,
-  )
+  const checkOf = (name: string): PolicyCheck<ClusterAction> | undefined =>
+    policyCheck('serveStores', options, [name], cluster.host.logger)
+  const check = checkOf('allowCluster') ?? checkOf('allowOperator')
   if (!isKeyless(cluster)) {
-    if (check === undefined) return { operate: refuseCluster, hasKeys: true }
+    if (options.allowCluster === undefined) return { operate: refuseCluster, hasKeys: true }
     const message =
       'serveStores: allowCluster needs the result of createCluster; the command line operates a key-value store through serveKv'
     throw new QuorateError('INVALID_OPTIONS', message)
@@ -382,16 +414,19 @@ function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
 }
 
 function refuseAdmin(): never {
-  const message = 'this server does not list or cancel timers: pass allowAdmin to serveStores'
+  const message =
+    'this server does not list or cancel timers: pass allowOperator or allowAdmin to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }
 
 function refuseRecords(): never {
-  const message = 'this server gives no access to records: pass allowRecords to serveStores'
+  const message =
+    'this server gives no access to records: pass allowOperator or allowRecords to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }
 
 function refuseCluster(): never {
-  const message = 'this server takes no commands for the cluster: pass allowCluster to serveStores'
+  const message =
+    'this server takes no commands for the cluster: pass allowOperator or allowCluster to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }

@@ -1,22 +1,24 @@
-// Keeps a client for each store that a host runs. A task function gets one of these clients by
-// calling `this.use`.
+// Finds the stores that a host runs. A task function gets one of them by calling `this.use`.
 import { QuorateError } from '@quorate/core'
+import type { Closeable } from '@quorate/core'
+import { addHostedStore, hostedStores } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { specOf } from '../spec.ts'
 
-/**
- * The clients of each host, by store name. A closed client stays in the map, and rejects calls,
- * until a new client of that store replaces it.
- */
-const clientsByHost = new WeakMap<Host, Map<string, object>>()
+const PREFIX = 'store '
 
-export function addClient(host: Host, name: string, client: object): void {
-  clientsByHost.set(host, (clientsByHost.get(host) ?? new Map<string, object>()).set(name, client))
+export function addClient(host: Host, name: string, client: Pick<Closeable, 'close'>): void {
+  addHostedStore(host, PREFIX + name, client)
+}
+
+/** The custom stores of a host. */
+export function clientsOf(host: Host): object[] {
+  return [...hostedStores(host)].flatMap(([name, store]) => (name.startsWith(PREFIX) ? store : []))
 }
 
 export function clientOf(host: Host, definition: unknown): object {
   const { name } = specOf(definition)
-  const client = clientsByHost.get(host)?.get(name)
+  const client = hostedStores(host).get(PREFIX + name)
   if (client !== undefined) return client
   const message = `host ${host.id} does not run the store "${name}": add it to the stores of every host`
   throw new QuorateError('INVALID_ARGUMENT', message)
