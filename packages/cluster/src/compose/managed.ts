@@ -175,6 +175,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
       // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
       waitsForMap: isRepaired && (state?.lastIndex === 0 || isShared),
       loss: new Loss(store, identity),
+      growth: identity,
       intervalMs,
       startReplica: shards.startReplica,
       dropReplica: shards.dropReplica,

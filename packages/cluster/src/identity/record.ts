@@ -40,8 +40,8 @@ export interface HostRecord {
   /** Whether an earlier disk of this host may have voted. */
   readonly replacesDisk?: boolean | undefined
   /**
-   * The ids of the disks that bootstrapped the cluster, sorted; empty while unknown. Each bootstrapping host lists a
-   * majority, so the lists of one cluster overlap without an election. The first id serves as the cluster id.
+   * The ids of the disks that bootstrapped the cluster, sorted; empty while unknown. Each bootstrapping host lists at
+   * least a majority, so the lists of one cluster overlap without an election. The first id serves as the cluster id.
    */
   readonly cluster: readonly string[]
   /** The initial layout; absent until data or a peer has confirmed it. */
@@ -60,6 +60,8 @@ export interface HostRecord {
   readonly algorithms?: readonly string[] | undefined
   /** Whether the keys have been resharded. The options of hosts may then name any number of shards. */
   readonly isResharded?: true | undefined
+  /** The first host that was added to one or two initial members. Release 0.8.0 and earlier did not record it. */
+  readonly grownBy?: NodeId | undefined
   readonly backup?: LastBackup | undefined
   /** The custom stores that have their records in a database, each with the token of that database. */
   readonly databases?: readonly (readonly [store: string, token: string])[] | undefined
@@ -110,6 +112,8 @@ export interface Hello {
   readonly mapVersion: number
   /** Whether it has a snapshot of the shard map. Without one, a replica derives the initial map from its own options. */
   readonly hasMapSnapshot?: boolean | undefined
+  /** The option that it must be restarted with before the cluster grows, if any. Release 0.8.0 omits it. */
+  readonly lacksFlag?: string | undefined
   /** Absent up to release 0.2.0. */
   readonly history?: HistoryReport | undefined
 }
@@ -163,6 +167,7 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
     recoveredWithout: own.recoveredWithout ?? record.recoveredWithout,
     excludesLegacy: own.excludesLegacy ?? record.excludesLegacy,
     isResharded: own.isResharded ?? record.isResharded,
+    grownBy: own.grownBy ?? record.grownBy,
   }
 }
 
@@ -174,6 +179,12 @@ export function isEstablished({ state, cluster, recoveries }: HostRecord): boole
     state === 'bootstrapping' ||
     state === 'member'
   )
+}
+
+/** A host that has become a member, and is not among `initial`. A disk reaches generation 1 once it has caught up. */
+export function laterHostOf(record: HostRecord, initial: readonly NodeId[]): NodeId | undefined {
+  const holders = record.disks.flatMap(({ host, generation }) => (generation > 0 ? host : []))
+  return [record.grownBy, ...holders].find((host) => host !== undefined && !initial.includes(host))
 }
 
 /** Whether a host bootstrapped without asking any peer. It may be the wiped first host of a grown cluster. */

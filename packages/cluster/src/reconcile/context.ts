@@ -2,6 +2,7 @@
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { JobReport } from '../hosts/administration.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
+import type { HostIdentity } from '../identity/host-identity.ts'
 import type { MapMachine } from '../map/map-machine.ts'
 import type { PlacementRequest, ReshardCheck, ShardWeights } from '../protocol/admin.ts'
 import type { HostZones } from '../plan/zones.ts'
@@ -43,6 +44,8 @@ export interface ReconcilerContext {
   readonly waitsForMap: boolean
   /** What this host may have had before it lost its data. */
   readonly loss: Loss
+  /** Guards and records the addition of hosts. */
+  readonly growth?: Pick<HostIdentity, 'checkGrowth' | 'recordGrowth'> | undefined
   /** The placement of a new store. */
   readonly initial: ShardMap
   /** The kinds, services and replicas of sets on this host. */

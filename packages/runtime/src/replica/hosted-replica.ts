@@ -142,6 +142,10 @@ export interface ReplicaStart {
 
 /** A replica as its host sees it. */
 export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplica {
+  /** Refuses a change to these members, if the host has set it. It returns a promise if it must ask another host. */
+  checkGrowth?:
+    | ((members: readonly NodeId[], options: CallOptions) => Promise<void> | undefined)
+    | undefined
   readonly consensusFactory: ConsensusFactory
   companion: Companion | undefined
   readonly memberChanges: MemberChanges

@@ -11,14 +11,22 @@ import type {
   SnapshotMeta,
   StateMachine,
 } from '@quorate/core'
-import { isDurableStateMachine, isQuorateError, membershipOf, QuorateError } from '@quorate/core'
+import {
+  isDurableStateMachine,
+  isQuorateError,
+  membersOf,
+  membershipOf,
+  QuorateError,
+} from '@quorate/core'
 import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
 import { withPriority } from '../snapshot/in-turns.ts'
 import type { GroupGuard } from '../api/guard.ts'
 import type { ReplicaOptions } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
+import { groupSubject, isOneOfFew, startRefusal } from '../bootstrap/growth.ts'
 import { PendingCore } from '../bootstrap/pending-core.ts'
+import { SUPERVISED } from '../bootstrap/supervised.ts'
 import { isMarked } from '../switchable/era.ts'
 
 /** Opens a group's log. Any storage refuses another algorithm, but only the runtime knows the remedy. */
@@ -85,6 +93,12 @@ export async function openReplica(
   const mustAsk = isEmpty && guard === undefined && options.isNew !== true
   const core =
     initial && mustAsk ? new PendingCore(initial, create, context.mayBootstrap) : create(initial)
+  if (initial && guard === undefined && context.mayBootstrap && !(SUPERVISED in options)) {
+    const founders = membersOf(initial)
+    const later = membersOf(core.status().membership).find((id) => !founders.includes(id))
+    if (later !== undefined && isOneOfFew(context.id, founders))
+      throw startRefusal(groupSubject(options.group), context.id, later)
+  }
   const replica = new RunningReplica(withLogFields(context, options), options, {
     log,
     core,
