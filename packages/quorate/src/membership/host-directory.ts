@@ -50,6 +50,8 @@ export interface DirectoryContext {
   readonly areTopicsMigrated?: (() => Promise<boolean>) | undefined
   /** The hosts in the placement. */
   placed(): Promise<readonly NodeId[]>
+  /** Rejects if the cluster must not add this host yet. */
+  readonly checkGrowth?: ((id: NodeId) => Promise<void>) | undefined
 }
 
 /** One host's directory of the cluster. */
@@ -155,6 +157,8 @@ class Directory implements HostDirectory {
   async join(request: JoinRequest): Promise<JoinAnswer> {
     const { id, peer } = request
     const { host, file } = this.#context
+    // A refused host must not stay in the table.
+    await this.#context.checkGrowth?.(id)
     this.#check(request)
     const isNew = request.fresh && !request.rejoin && !file.plan.members.includes(id)
     const known = this.#hosts.find((entry) => entry.id === id)
