@@ -60,5 +60,5 @@ it('prints errors but not ordinary warnings, and nothing if the caller passes a 
     started.logger.warn({}, 'slow')
     started.logger.error({ group: 'kv-0' }, 'failed')
   }
-  expect(print.mock.calls).toEqual([[expect.any(String), 'a', 'failed', { group: 'kv-0' }]])
+  expect(print.mock.calls).toEqual([[expect.any(String), 'a', 'failed', '{"group":"kv-0"}']])
 })

@@ -65,8 +65,8 @@ beforeAll(async () => {
 beforeEach(() => {
   const printing = vi
     .spyOn(console, 'error')
-    .mockImplementation((_format, _host, message: string, fields) => {
-      log.push(`${message} ${JSON.stringify(fields)}`)
+    .mockImplementation((_format, _host, message: string, fields: string) => {
+      log.push(`${message} ${fields}`)
     })
   return () => printing.mockRestore()
 })

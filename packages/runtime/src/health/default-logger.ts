@@ -7,13 +7,12 @@ declare const console: { error(format: string, ...values: readonly unknown[]): v
 
 /** One disk failure stops every replica, and a faulty listener throws at every event. */
 const REPEATS = { max: 5, windowMs: 10_000 }
-const CAUSES_MAX = 5
+/** Ends circular values, and long chains of causes. */
+const DEPTH_MAX = 6
 /** Characters that could forge a line, move the cursor or change the direction of text. */
 const CONTROLS = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
-/** Those of them that the console does not escape in a string. */
-const LEFT_BY_CONSOLE = /[\p{Bidi_Control}\u2028\u2029]/gu
 
-/** Prints errors, and the lines with the field `alarm` or `alarmEnded`, to standard error. */
+/** Prints errors, and the lines with the field `alarm` or `alarmEnded`, to standard error. An entry is one line, with its fields as JSON. */
 export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now' | 'wallNow'>): Logger {
   const counts = new Map<string, number>()
   let windowEndsMs = -Infinity
@@ -32,7 +31,8 @@ export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now' | 'wallNow'
     // An alarm is compared with those of other hosts.
     if (isAlarm(fields)) shown.push(['time', isoTime(clock.wallNow())])
     // Unlike a write to the stream, the console survives a closed pipe.
-    console.error('quorate: host %s: %s %O', host, escaped(message), Object.fromEntries(shown))
+    const json = JSON.stringify(Object.fromEntries(shown))
+    console.error('quorate: host %s: %s %s', host, escaped(message), escaped(json))
   }
   const printAlarm: Logger['warn'] = (fields, message) => {
     if (isAlarm(fields)) print(fields, message)
@@ -49,28 +49,29 @@ export function escaped(text: string): string {
   return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-/** Escapes the strings and errors in a field, to the depth that the console prints. */
-function shownField(value: unknown, depth = 2): unknown {
-  if (typeof value === 'string') return value.replace(LEFT_BY_CONSOLE, escaped)
-  if (value instanceof Error) return harmless(value)
-  if (depth === 0 || typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map((one) => shownField(one, depth - 1))
-  if (Object.getPrototypeOf(value) !== Object.prototype) return value
-  return Object.fromEntries(
-    Object.entries(value).map(([name, one]) => [name, shownField(one, depth - 1)]),
-  )
+/** Turns a field into a value that JSON can show. An error keeps its stack, code and causes. */
+function shownField(value: unknown, depth: number = DEPTH_MAX): unknown {
+  if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
+    return String(value)
+  if (typeof value !== 'object' || value === null || value instanceof Date) return value
+  if (depth === 0) return '…'
+  if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`
+  if (Symbol.iterator in value)
+    return Array.from(value as Iterable<unknown>, (one) => shownField(one, depth - 1))
+  const entries = Object.entries(isError(value) ? fieldsOf(value) : value)
+  return Object.fromEntries(entries.map(([name, one]) => [name, shownField(one, depth - 1)]))
 }
 
-/** The console does not escape the message of an error, which may quote a user's data. */
-function harmless(value: unknown, causesLeft: number = CAUSES_MAX): unknown {
-  if (!(value instanceof Error)) return value
-  const cause = causesLeft > 0 ? harmless(value.cause, causesLeft - 1) : undefined
-  const message = escaped(value.message)
-  if (message === value.message && cause === value.cause) return value
-  const frames = value.stack?.split(value.message).at(-1) ?? ''
-  const stack = `${value.name}: ${message}${frames.split('\n').map(escaped).join('\n')}`
-  return Object.assign(new Error(message, cause === undefined ? {} : { cause }), {
-    stack,
-    code: (value as { readonly code?: unknown }).code,
-  })
+/** Also recognizes an error of another realm. */
+function isError(value: object): value is Error {
+  return Object.prototype.toString.call(value) === '[object Error]'
+}
+
+function fieldsOf(error: Error): object {
+  const { name, message, stack = '', cause } = error
+  const { code, details, errors } = error as Partial<Record<'code' | 'details' | 'errors', unknown>>
+  const frames = (message === '' ? stack : stack.split(message).at(-1))
+    ?.trim()
+    .replace(/\n\s*/g, ' ')
+  return { name, code, message, details, stack: frames, cause, errors }
 }

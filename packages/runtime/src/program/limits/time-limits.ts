@@ -71,7 +71,7 @@ export function stoppedError(
 }
 
 export function isStop(error: unknown): boolean {
-  return isQuorateError(error, 'LIMIT_EXCEEDED') && error.message.includes('an endless loop')
+  return isQuorateError(error, 'LIMIT_EXCEEDED') && error.details['reason'] === 'unfinished'
 }
 
 /**
