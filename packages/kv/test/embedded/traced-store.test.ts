@@ -97,7 +97,7 @@ test('a scan ends its span where it is left early, and where it fails', async ()
   for await (const _ of scan()) break
   expect(told.splice(0).slice(1)).toEqual([['end']])
   await expect(collect(scan())).rejects.toThrow('a bug')
-  expect(told.slice(1)).toMatchObject([['error.type', 'Error'], [{ code: 2 }], ['end']])
+  expect(told.slice(1)).toMatchObject([['error.type', 'TypeError'], [{ code: 2 }], ['end']])
 })
 
 test('the span of a failed call does not have the key that its error names', async () => {

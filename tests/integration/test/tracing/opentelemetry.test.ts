@@ -75,7 +75,11 @@ test('calls are children of their request, and each attempt of a task has a trac
   expect(named('refuse orders')[1]).toMatchObject({
     kind: SpanKind.CLIENT,
     status: { code: SpanStatusCode.ERROR },
-    attributes: { 'db.collection.name': 'orders', 'db.operation.name': 'refuse' },
+    attributes: {
+      'db.collection.name': 'orders',
+      'db.operation.name': 'refuse',
+      'error.type': 'REFUSED',
+    },
   })
   const id = named('charge orders')[0]!.attributes['messaging.message.id']
   expect(named('charge orders')).toMatchObject(

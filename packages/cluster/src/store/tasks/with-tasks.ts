@@ -170,6 +170,7 @@ function tracedTasks(store: string, tasks: Tasks, tracer: StoreTracer): Tasks {
       const attributes = {
         'messaging.system': 'quorate',
         'messaging.destination.name': store,
+        'messaging.operation.type': 'process',
         'messaging.operation.name': name,
         'messaging.message.id': this.idempotencyKey,
         'quorate.task.attempt': this.attempt,

@@ -1,6 +1,5 @@
 // Declares structural types for the parts of the OpenTelemetry API that Quorate uses, so that
 // Quorate does not depend on an OpenTelemetry package.
-import { isQuorateError } from '@quorate/core'
 
 /** The subset of an OpenTelemetry span that Quorate uses. */
 export interface StoreSpan {
@@ -57,11 +56,16 @@ export async function inSpan<T>(span: StoreSpan, work: () => T): Promise<Awaited
 }
 
 /**
- * Marks a span as failed. Only the error's code is recorded, because the error's message may reveal
+ * Marks a span as failed. Only the error's code or name is recorded, because the error's message may reveal
  * a key or a value.
  */
 export function failSpan(span: StoreSpan, error: unknown): void {
-  const code = isQuorateError(error) ? error.code : 'Error'
+  const { code: given, name } = Object(error) as { code?: unknown; name?: unknown }
+  const code = String([given, name].find(isIdentifier) ?? 'Error')
   span.setAttribute('error.type', code)
   span.setStatus({ code: ERROR, message: code })
+}
+
+function isIdentifier(value: unknown): value is string | number {
+  return typeof value === 'number' || (typeof value === 'string' && /^[\w.-]{1,64}$/.test(value))
 }
