@@ -259,3 +259,35 @@ tests:
           - exp_labels: { severity: critical, instance: b }
             exp_annotations: { summary: The disk of b loses data }
       - { eval_time: 140m, alertname: QuorateDiskDamaged }
+
+  - interval: 1m
+    input_series:
+      # The shard with the failed work changes its leader after three minutes.
+      - { series: 'quorate_store_failed_tasks{instance="a", store="s"}', values: 2x2 0x60 }
+      - { series: 'quorate_store_failed_tasks{instance="b", store="s"}', values: 0x2 2x60 }
+      - { series: 'quorate_store_failed_timers{instance="a", store="s"}', values: 3x60 }
+      - { series: 'quorate_store_failed_migrations{instance="a", store="s"}', values: 1x60 }
+      - { series: 'quorate_store_pending_tasks{instance="a", store="s"}', values: 200+10x60 }
+      - { series: 'quorate_store_pending_tasks{instance="a", store="t"}', values: 900-10x60 }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: QuorateTasksFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, store: s }
+            exp_annotations: { summary: Store s has 2 failed tasks }
+      - eval_time: 6m
+        alertname: QuorateTimersFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, store: s }
+            exp_annotations: { summary: Store s has 3 failed timers }
+      - eval_time: 6m
+        alertname: QuorateMigrationFailed
+        exp_alerts:
+          - exp_labels: { severity: critical, store: s }
+            exp_annotations: { summary: A migration of store s has failed }
+      - { eval_time: 20m, alertname: QuorateTasksBacklog }
+      - eval_time: 40m
+        alertname: QuorateTasksBacklog
+        exp_alerts:
+          - exp_labels: { severity: warning, store: s }
+            exp_annotations: { summary: The backlog of tasks of store s keeps growing }

@@ -191,6 +191,37 @@ groups:
         annotations:
           summary: Store {{ $labels.store }} has had no complete backup for over a day
 
+      # A leader reports the work of its shards, so the sum over all hosts survives a change of leader.
+      - alert: QuorateTasksFailed
+        expr: sum by (job, store) (quorate_store_failed_tasks) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Store {{ $labels.store }} has {{ $value }} failed tasks
+
+      - alert: QuorateTimersFailed
+        expr: sum by (job, store) (quorate_store_failed_timers) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Store {{ $labels.store }} has {{ $value }} failed timers
+
+      - alert: QuorateMigrationFailed
+        expr: max by (job, store) (quorate_store_failed_migrations) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: A migration of store {{ $labels.store }} has failed
+
+      - alert: QuorateTasksBacklog
+        expr: |
+          sum by (job, store) (quorate_store_pending_tasks) > 100
+            and deriv((sum by (job, store) (quorate_store_pending_tasks))[15m:1m]) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The backlog of tasks of store {{ $labels.store }} keeps growing
+
       - alert: QuorateQuotaNearlyReached
         expr: |
           kv_quota_used_bytes / (kv_quota_bytes > 0) >= 0.8

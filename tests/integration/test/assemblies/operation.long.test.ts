@@ -23,11 +23,12 @@ const EXEMPT: Readonly<Record<string, { alerts: RegExp; under?: readonly Assembl
     alerts: /^(TokensExpire|UnderReplicated)$/,
     under: ['createCluster', 'replicate'],
   },
-  'a single group has no cluster layer, and so no monitor, moves, quota, cluster time or backups': {
-    alerts:
-      /^(NoQuorum|GroupsUnavailable|NotReady|PeerUnreachable|MemoryHigh|SetsUnderReplicated|MoveStuck|ReplicasDiffer|ClockOff|BackupOld|Quota.*)$/,
-    under: ['replicate'],
-  },
+  'a single group has no cluster layer, and so no monitor, moves, quota, cluster time, backups or custom stores':
+    {
+      alerts:
+        /^(NoQuorum|GroupsUnavailable|NotReady|PeerUnreachable|MemoryHigh|SetsUnderReplicated|MoveStuck|ReplicasDiffer|ClockOff|BackupOld|Quota.*|Tasks.*|TimersFailed|MigrationFailed)$/,
+      under: ['replicate'],
+    },
 }
 
 /** An alert reads this series besides others. It exists only with records on disk, and is tested with them. */
