@@ -17,7 +17,7 @@ export function openChat(port: number, origins: string[], key: Uint8Array, optio
   }
   const limits = { bytesPerShardMax: 1_000_000 }
   const stores = [rooms, lists]
-  const endUsers = { port, origins, authenticate, limits, stores, strictErrors: true }
+  const endUsers = { port, origins, authenticate, limits, stores }
   return openStore({
     ...options,
     stores: [hostedRooms, lists],

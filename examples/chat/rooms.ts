@@ -67,8 +67,6 @@ export const lists = defineStore({
   name: 'lists',
   perKey: {} as Record<string, number>,
   version: 2,
-  migrationDefaults: 'after',
-  migrationFailuresMax: 0,
   migrations: {
     2(list) {
       for (const room in list) list[room] = Number(list[room].isMember)

@@ -38,7 +38,7 @@ const expectedTexts = {
   '/api/ring/hashRing': [
     'options: HashRingOptions',
     '>members<',
-    '>strictOptions?<',
+    '>virtualNodes?<',
     '## Overload 2',
   ],
   '/api/cluster/defineStore': [

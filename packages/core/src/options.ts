@@ -26,6 +26,8 @@ export interface SpellingHints {
   readonly synonyms?: Readonly<Record<string, readonly string[]>> | undefined
   /** Names that resemble an option, but usually mean something else. */
   readonly unrelated?: readonly string[] | undefined
+  /** A sentence that follows the suggestion. */
+  readonly advice?: string | undefined
 }
 
 /**
@@ -41,7 +43,7 @@ export function rejectMisspeltOptions(
   options: object,
   known: readonly string[],
   of: string,
-  { synonyms = {}, unrelated = [] }: SpellingHints = {},
+  { synonyms = {}, unrelated = [], advice }: SpellingHints = {},
 ): void {
   for (const name of namesOf(options, of)) {
     if (known.includes(name) || unrelated.includes(name)) continue
@@ -50,7 +52,7 @@ export function rejectMisspeltOptions(
         !(option in options) &&
         (isTypo(name, option) || synonyms[option]?.map(lettersOf).includes(lettersOf(name))),
     )
-    if (meant !== undefined) throw unknownOption(name, meant, known, of)
+    if (meant !== undefined) throw unknownOption(name, meant, known, of, advice)
   }
 }
 
@@ -78,12 +80,12 @@ function unknownOption(
   nearest: string | undefined,
   known: readonly string[],
   of: string,
+  advice?: string,
 ): QuorateError {
   const hint = nearest === undefined ? `known are ${known.join(', ')}` : `is "${nearest}" meant?`
   const shown = name.slice(0, NAME_LENGTH_MAX)
-  return new QuorateError('INVALID_OPTIONS', `unknown option "${shown}" of ${of}; ${hint}`, {
-    details: { option: shown, nearest },
-  })
+  const message = `unknown option "${shown}" of ${of}; ${hint}${advice ? ` ${advice}` : ''}`
+  return new QuorateError('INVALID_OPTIONS', message, { details: { option: shown, nearest } })
 }
 
 /** Whether two names differ only in case, in separators, and in one letter or the order of two. */

@@ -52,14 +52,8 @@ export interface EtcdOptions<Prefix = string | Uint8Array> extends CallOptions {
    * @defaultValue 65,536
    */
   readonly callsMax?: number | undefined
-  /**
-   * The default of `strictHelpers` for `atomically`, on this store and its views.
-   *
-   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
-   *
-   * @defaultValue `false`
-   */
-  readonly strictHelpers?: boolean | undefined
+  /** @hidden */
+  readonly strictHelpers?: true | undefined
 }
 
 /**
@@ -122,7 +116,6 @@ export async function connect(options: EtcdOptions<Key | readonly KeyPart[]>): P
     name: 'etcd',
     backupBy: 'etcdctl snapshot save',
     callsMax,
-    strictHelpers: options.strictHelpers,
   })
   try {
     await engine.revision(new Uint8Array(0), { signal, timeoutMs, what: 'connecting to etcd' })

@@ -16,13 +16,8 @@ export interface AtomicallyOptions extends CallOptions {
    * @defaultValue `false`
    */
   readonly lifetimes?: boolean | undefined
-  /**
-   * Refuses the commit if a helper that was reading when the function returned has not finished 2 s later. Such a helper may
-   * still write, and its write would not be applied. Leave it off if slow read-only helpers outlive the function.
-   *
-   * @defaultValue the option `strictHelpers` of the store or client, or `false`
-   */
-  readonly strictHelpers?: boolean | undefined
+  /** @hidden */
+  readonly strictHelpers?: true | undefined
   /**
    * Awaited before each request of the commit protocol, so that tests can stop a caller there. A client with this
    * option coordinates its commit itself.

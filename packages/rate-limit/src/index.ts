@@ -8,18 +8,15 @@
 import { QuorateError, flatPrefix } from '@quorate/core'
 import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { AdapterKv, KeyPart, KvEntry } from '@quorate/kv'
-import { SharingCheck } from './sharing.ts'
 
 /** Options of {@link rateLimitStore}. */
 export interface RateLimitOptions<Prefix = string> {
   /**
    * Non-empty prefix of counter keys: a string or a tuple.
    *
-   * Use a different prefix for each limiter.
-   *
-   * @defaultValue `'rate-limit/'`
+   * Limiters with the same prefix share their counters, so give each limiter its own.
    */
-  readonly prefix?: Prefix | undefined
+  readonly prefix: Prefix
 }
 
 /** A client's request count in the current window. */
@@ -79,7 +76,7 @@ export interface RateLimitStore {
  */
 export function rateLimitStore(
   kv: AdapterKv,
-  options: RateLimitOptions<string | readonly KeyPart[]> = {},
+  options: RateLimitOptions<string | readonly KeyPart[]>,
 ): RateLimitStore {
   requirePart(
     'the store of rateLimitStore',
@@ -87,33 +84,33 @@ export function rateLimitStore(
     ['increment', 'transact'],
     '(await openStore()).kv',
   )
-  rejectUnknownOptions(options, ['prefix'], 'rateLimitStore')
-  const { prefix: given = 'rate-limit/' } = options
-  const prefix = flatPrefix(given)
+  rejectUnknownOptions(options ?? {}, ['prefix'], 'rateLimitStore')
+  if (options?.prefix === undefined) {
+    const message =
+      "rateLimitStore: prefix is required; give each limiter its own, such as { prefix: 'login-limit/' }. The counters of a limiter that had no prefix are under 'rate-limit/'"
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const prefix = flatPrefix(options.prefix)
   if (typeof prefix !== 'string' || prefix === '') {
     const message = `rateLimitStore: prefix must be a non-empty string, got ${JSON.stringify(prefix)}`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
-  return new Counters(kv, prefix, options.prefix === undefined)
+  return new Counters(kv, prefix)
 }
 
 class Counters implements RateLimitStore {
   readonly localKeys = false
   readonly prefix: string
   readonly #kv: AdapterKv
-  /** Absent with an explicit prefix, which limiters may share on purpose. */
-  readonly #sharing: SharingCheck | undefined
   #windowMs = 60_000
 
-  constructor(kv: AdapterKv, prefix: string, hasDefaultPrefix: boolean) {
-    this.#sharing = hasDefaultPrefix ? new SharingCheck(kv, prefix) : undefined
+  constructor(kv: AdapterKv, prefix: string) {
     this.#kv = kv
     this.prefix = prefix
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = windowMs
-    this.#sharing?.atStart()
   }
 
   async get(key: string): Promise<Hits | undefined> {
@@ -124,7 +121,6 @@ class Counters implements RateLimitStore {
   async increment(key: string): Promise<Hits> {
     const counter = this.prefix + key
     const totalHits = await this.#kv.increment(counter, 1, { ttlMs: this.#windowMs })
-    this.#sharing?.afterHit(this.#windowMs)
     // It need not be newer than the hit: any replica that has it can say when the window ends.
     const entry = await this.#kv.get(counter, { lifetimes: true, consistency: 'session' })
     return { totalHits, resetTime: entry === undefined ? new Date() : endOf(entry) }

@@ -10,7 +10,7 @@ import type { Options } from 'express-rate-limit'
 import { rateLimit as oldestRateLimit } from 'express-rate-limit-oldest'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { rateLimitStore } from '../src/index.ts'
 
 let cluster: TestCluster
@@ -151,22 +151,13 @@ it('forgets one client, or all of its limiter', async () => {
 })
 
 it.each([{ prefix: '' }, { prefx: 'x/' }])('refuses %o', (options) => {
-  expect(() => rateLimitStore(kv, options)).toThrow(
+  expect(() => rateLimitStore(kv, options as never)).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTIONS' }) as Error,
   )
 })
 
-it('warns of a second limiter with the default prefix, but not of explicit prefixes', () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
-  const own = kv.forCaller(undefined)
-  for (const prefix of [undefined, 'rate-limit/', 'shared/', 'shared/'])
-    rateLimit({ store: rateLimitStore(own, { prefix }) })
-  const store = rateLimitStore(own)
-  expect(warn).not.toHaveBeenCalled()
-  rateLimit({ store })
-  expect(warn.mock.calls).toEqual([[expect.any(String), { code: 'QUORATE_RATE_LIMIT_SHARED' }]])
-  expect(store.prefix).toBe('rate-limit/')
+it.each([undefined, {}])('refuses %o, and names the prefix of existing counters', (options) => {
+  expect(() => rateLimitStore(kv, options as never)).toThrow(/prefix is required.*'rate-limit\/'/)
 })
 
 it('a tuple prefix ends with a whole part', () => {

@@ -48,5 +48,7 @@ export function diff(
 ): MovePlan | RingDiff {
   if (before.kind === 'table' && after.kind === 'table') return planMoves(before, after)
   if (before.kind === 'ring' && after.kind === 'ring') return diffRings(before, after)
-  throw new TypeError(`A ${before.kind} cannot be compared with a ${after.kind}`)
+  throw new TypeError(
+    `diff compares two rings or two shard tables, got ${before.kind} and ${after.kind}; use diffKeys for other placements`,
+  )
 }

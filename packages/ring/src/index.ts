@@ -46,7 +46,6 @@ export type {
 export { multiProbe, multiProbeFrom } from './algorithms/multi-probe.ts'
 export type { MultiProbe, MultiProbeJson, MultiProbeOptions } from './algorithms/multi-probe.ts'
 export { murmur3 } from './hashes/murmur3.ts'
-export type { StrictOption } from './options.ts'
 export { ringSvg } from './ring/picture.ts'
 export type { RingMark, RingSvgOptions } from './ring/picture.ts'
 export type {

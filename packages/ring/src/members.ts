@@ -3,7 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { rejectMisspeltOptions, rejectStringForList } from '@quorate/core/internal'
-import { warnOfMisspeltOptions } from './spelling.ts'
+import { MOVES_KEYS } from './options.ts'
 
 /** The most members that one snapshot can have; the owner of a point is a 16-bit index. */
 const MEMBERS_MAX = 65_535
@@ -17,7 +17,7 @@ const PRINTABLE = /^[!-~]{1,255}$/
 
 const FIXED_OPTIONS = ['members', 'shards', 'replicas', 'virtualNodes', 'zones']
 const MEMBER_OPTIONS = ['id', 'weight', 'zone']
-const MEMBER_HINTS = { unrelated: ['height', 'done'] }
+const MEMBER_HINTS = { ...MOVES_KEYS, unrelated: ['height', 'done'] }
 const CHANGE_HINTS = {
   synonyms: {
     add: ['join', 'added'],
@@ -89,7 +89,7 @@ function readMember(given: NodeId | MemberOptions): Member {
       id,
     )
   }
-  warnOfMisspeltOptions(options, MEMBER_OPTIONS, `member ${id}`, MEMBER_HINTS)
+  rejectMisspeltOptions(options, MEMBER_OPTIONS, `member ${id}`, MEMBER_HINTS)
   const zone = typeof options.zone === 'string' ? [options.zone] : [...(options.zone ?? [])]
   if (
     zone.length > ZONE_LEVELS_MAX ||
@@ -106,7 +106,7 @@ function readMember(given: NodeId | MemberOptions): Member {
 function readWeight(id: NodeId, weight: number): number {
   if (typeof weight === 'number' && weight >= WEIGHT_MIN && weight <= WEIGHT_MAX) return weight
   throw invalidMember(
-    `The weight of ${id} must be from ${WEIGHT_MIN} to ${WEIGHT_MAX}, got ${String(weight)}`,
+    `The weight of ${id} must be a number from ${WEIGHT_MIN} to ${WEIGHT_MAX}, got ${typeof weight === 'number' ? weight : show(weight)}`,
     id,
   )
 }
@@ -162,14 +162,6 @@ export function changeMembers(
     byId.set(id, { ...member, weight: readWeight(id, weight) })
   }
   return readMembers([...byId.values(), ...(change.add ?? [])])
-}
-
-/** Refuses the misspelt options of members, of which {@link readMembers} only warns. */
-export function rejectMisspeltMembers(members: readonly (NodeId | MemberOptions)[]): void {
-  for (const member of members) {
-    if (typeof member === 'object' && member !== null)
-      rejectMisspeltOptions(member, MEMBER_OPTIONS, `member ${member.id}`, MEMBER_HINTS)
-  }
 }
 
 function checkChange(change: MembershipChange): void {

@@ -1,5 +1,5 @@
 // Mistakes that a JavaScript program or a JSON configuration can make in options and changes.
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import * as ring from '../src/index.ts'
 
 const members = ['a', 'b', 'c']
@@ -18,20 +18,18 @@ const factories = [
 describe.each(factories)('%s', (name) => {
   const create = (options: object) => ({ ...ring })[name]({ members, ...options })
 
-  it('refuses a misspelt option if it is strict, and names the intended one', () => {
-    expect(() => create({ verison: 2, strictOptions: true })).toThrow('is "version" meant?')
-    expect(() => create({ members: [{ id: 'a', wieght: 2 }], strictOptions: true })).toThrow(
-      'is "weight" meant?',
-    )
+  it('refuses a misspelt option, and names the intended one', () => {
+    expect(() => create({ verison: 2 })).toThrow('is "version" meant?')
+    expect(() => create({ members: [{ id: 'a', wieght: 2 }] })).toThrow('is "weight" meant?')
   })
 
-  it("ignores an application's other settings, unless it is strict", () => {
-    const settings = { port: 80, host: 'a', nodes: 3, zone: 'east', token: 'secret' }
+  it('refuses an unknown option, but not the further properties of a member', () => {
     const described = members.map((id) => ({ id, url: `redis://${id}` }))
-    expect(create({ ...settings, members: described }).fingerprint).toBe(
+    expect(create({ members: described }).fingerprint).toBe(
       create({ strictOptions: true }).fingerprint,
     )
-    expect(() => create({ ...settings, strictOptions: true })).toThrow('unknown option "port"')
+    expect(() => create({ port: 80 })).toThrow('unknown option "port"')
+    expect(() => create({ strictOptions: false })).toThrow('no longer supported')
   })
 
   it('refuses a malformed change with the remedy', () => {
@@ -51,10 +49,11 @@ it.each<[object, string]>([
   [{ shard: 16 }, 'shards'],
   [{ shards: 16, replica: 1 }, 'replicas'],
   [{ shards: 16, replication_factor: 1 }, 'replicas'],
-])('a strict hashRing refuses %j and suggests %s', (options, nearest) => {
-  expect(() => ring.hashRing({ members, strictOptions: true, ...options })).toThrow(
+])('hashRing refuses %j and suggests %s', (options, nearest) => {
+  expect(() => ring.hashRing({ members, ...options })).toThrow(
     expect.objectContaining({
       code: 'INVALID_OPTIONS',
+      message: expect.stringContaining('delete the option instead of correcting it'),
       details: expect.objectContaining({ nearest }),
     }),
   )
@@ -68,15 +67,30 @@ it('refuses a string in place of a list of keys or members', () => {
   expect(() => ring.diffKeys(placement, placement, text)).toThrow('write ["ab"]')
 })
 
-it('hashRing ignores misspelt options, and warns once of each', () => {
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
-  const options = { members: members.map((id) => ({ id, wieght: 2 })), vnodes: 40, partitions: 8 }
-  for (const placement of [ring.hashRing(options), ring.hashRing(options)])
-    expect(placement.fingerprint).toBe(ring.hashRing({ members }).fingerprint)
-  expect(warn.mock.calls).toEqual(
-    ['virtualNodes', 'shards', 'weight'].map((name) => [
-      expect.stringContaining(`is "${name}" meant?`),
-    ]),
+it('the functions that take a placement refuse misspelt options', () => {
+  const placement = ring.hashRing({ members })
+  const options = { epsilom: 1, replica: 2, titel: '' } as never
+  expect(() => ring.boundedLoads(placement, options)).toThrow('is "epsilon" meant?')
+  expect(() => ring.loadTracker(placement, options)).toThrow('is "epsilon" meant?')
+  expect(() => ring.allocatedTokens(options)).toThrow('is "replicas" meant?')
+  expect(() => ring.ringSvg(placement, options)).toThrow('is "title" meant?')
+})
+
+it('a table without members equals one with an empty list, but a ring needs its members', () => {
+  const none = { members: [] }
+  expect(ring.hashRing({ shards: 8 }).toJSON()).toEqual(
+    ring.hashRing({ ...none, shards: 8 }).toJSON(),
   )
+  expect(ring.rangeTable({ splits: ['m'] }).toJSON()).toEqual(
+    ring.rangeTable({ ...none, splits: ['m'] }).toJSON(),
+  )
+  expect(ring.redisSlots({}).toJSON()).toEqual(ring.redisSlots(none).toJSON())
+  expect(() => ring.hashRing({} as never)).toThrow('members must be an array')
+})
+
+it('an error names the mistake in a list of members, a weight or a comparison', () => {
+  expect(() => ring.hashRing(members as never)).toThrow('takes options such as { members:')
+  expect(() => ring.hashRing({ members: [{ id: 'a', weight: '2' as never }] })).toThrow('got "2"')
+  const placement = ring.rendezvous({ members }) as never
+  expect(() => ring.diff(placement, placement)).toThrow('use diffKeys')
 })

@@ -16,7 +16,6 @@ export function ticketsOf(version: number) {
     shards: SHARDS,
     version,
     perKey: { ...perKey, title: '', dueAt: 0, labels: [] as string[], edits: 0, tally: 0 },
-    migrationDefaults: 'after',
     migrations:
       version === 2 ? { 2: (ticket: { labels: string[] }) => void ticket.labels.push('v2') } : {},
     commands: {

@@ -12,7 +12,7 @@ const HASHES = ['murmur3', 'redis-slot'] as const
 
 /** The partitioner of a layout, whose shards it numbers from 0. */
 export function tableOf(hash: Reshard['hash'], shards: number): Table {
-  return hashRing({ members: [], shards, hash: hash === 'redis-slot' ? redisSlotHash : undefined })
+  return hashRing({ shards, hash: hash === 'redis-slot' ? redisSlotHash : undefined })
 }
 
 /** The hash function of a partitioner that can be resharded: an unchanged shard table with hash tags. */

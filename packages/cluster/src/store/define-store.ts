@@ -21,7 +21,7 @@ type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
   readonly tasks?: unknown
   readonly migrationFailuresMax?: number | undefined
   readonly idempotencyWindowMs?: number | undefined
-  readonly migrationDefaults?: Program['migrationDefaults']
+  readonly migrationDefaults?: 'after' | undefined
 }
 
 /**
@@ -162,7 +162,7 @@ function partitionerOf({
     1,
     SET_SHARDS_MAX,
   )
-  return partitioner ?? hashRing({ members: [], shards: count })
+  return partitioner ?? hashRing({ shards: count })
 }
 
 function versionedProgram(options: AnyOptions): Program {
@@ -216,18 +216,12 @@ function checkInternal(internal: unknown, functions: Functions): void {
       throw invalid(`internal must list only queries and commands, got "${String(name)}"`)
 }
 
-function migrationOptions({
-  perKey,
-  migrationDefaults,
-  migrationFailuresMax,
-}: AnyOptions): Partial<Program> {
-  if (![undefined, 'before', 'after'].includes(migrationDefaults))
-    throw invalid(`migrationDefaults must be "before" or "after", got ${String(migrationDefaults)}`)
+function migrationOptions({ perKey, migrationFailuresMax }: AnyOptions): Partial<Program> {
   if (migrationFailuresMax !== undefined && perKey === undefined)
     throw invalid('migrationFailuresMax counts records, so it needs perKey; remove the option')
   if (migrationFailuresMax !== undefined && migrationFailuresMax !== Infinity)
     checkInteger('migrationFailuresMax of defineStore', migrationFailuresMax, 0)
-  return { migrationDefaults, migrationFailuresMax }
+  return { migrationFailuresMax }
 }
 
 /**

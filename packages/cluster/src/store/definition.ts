@@ -79,7 +79,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
   /**
    * Maps keys to shards. Pass either this option or `shards`, not both.
    *
-   * @defaultValue `hashRing({ members: [], shards })`
+   * @defaultValue `hashRing({ shards })`
    */
   readonly partitioner?: Pick<Partitioner, 'shards' | 'shardOf'> | undefined
   /**

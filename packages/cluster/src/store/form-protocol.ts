@@ -36,9 +36,8 @@ interface FormProtocol {
 const initial: FormProtocol = {
   mark: {},
   hasRecords: false,
-  // A binary key or an overlong string is accepted, but it only selects the shard, and is not sent
-  // with the command.
-  callKey: (key) => (isCallKey(key) ? key : undefined),
+  // A binary key only selects the shard, and is not sent with the command.
+  callKey: (key) => (typeof key === 'string' ? checkedKey(key) : undefined),
   // Queries are sent without a key. Subscriptions with the same query and arguments on one shard
   // are then identical, and can share one run of the query and one copy of its result.
   queryKey: () => undefined,
@@ -50,9 +49,7 @@ const perKey: FormProtocol = {
   mark: { perKey: true },
   hasRecords: true,
   callKey(key) {
-    if (isCallKey(key)) return key
-    if (typeof key === 'string')
-      throw new QuorateError('LIMIT_EXCEEDED', `a key must have at most ${KEY_BYTES_MAX} bytes`)
+    if (typeof key === 'string') return checkedKey(key)
     const got = key instanceof Uint8Array ? 'bytes' : typeof key
     throw new QuorateError('INVALID_ARGUMENT', `a key must be a string or a tuple, got ${got}`)
   },
@@ -71,6 +68,12 @@ const perKey: FormProtocol = {
   // request as the leader of an unused shard, and would initialize the shard from the `initial` in
   // its own definition of the store.
   wrapper: [TAGS.records],
+}
+
+function checkedKey(key: string): string {
+  if (isCallKey(key)) return key
+  const message = `a key must have at most ${KEY_BYTES_MAX} bytes; use a shorter key, such as a hash of this one`
+  throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
 export function protocolOf(spec: { readonly program: Pick<Program, 'form'> }): FormProtocol {

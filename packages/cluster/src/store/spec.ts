@@ -58,7 +58,7 @@ export function specOf(definition: unknown): StoreSpec {
  */
 export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
   const { name, partitioner, program } = spec
-  const example = 'hashRing({ members: [], shards: 16 })'
+  const example = 'hashRing({ shards: 16 })'
   requirePart(`the partitioner of ${of}`, partitioner, ['shardOf'], example)
   const demand = (isMet: boolean, rule: string): void => {
     if (!isMet) throw new QuorateError('INVALID_OPTIONS', `${of}: ${rule}`)

@@ -71,7 +71,7 @@ const notesOf = (shards: number) =>
 const notes = notesOf(1)
 
 const serving =
-  (limits: EndUserLimits = {}, definition = notes, strictErrors?: boolean) =>
+  (limits: EndUserLimits = {}, definition = notes, strictErrors?: true) =>
   async (cluster: Cluster) => {
     const store = hostStore(cluster, definition)
     const listener = listenerOf(cluster)
@@ -331,16 +331,18 @@ test('end users leave a part of the quota to others, and see neither hosts nor b
     { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
   ))
 
-test.each([undefined, true])('only strictErrors hides deliberate messages: %s', (isStrict) =>
-  simulated(serving({}, notes, isStrict), async (world) => {
-    const ada = await connect(world, 'ada')
-    const watched = (how: string) => ada.watch.key('k').failing(how).next()
-    for (const call of [ada.key('k').fail, ada.key('k').failing, watched]) {
-      for (const how of ['type', 'range', 'quorate', 'assert'])
-        await expect(call(how)).rejects.toThrow(isStrict ? /^the (function|store) / : 'for users')
-      await expect(call('refusal')).rejects.toThrow('sold out')
-    }
-  }),
+test.each([undefined, true as const])(
+  'a deliberate TypeError is hidden with strictErrors %s',
+  (isStrict) =>
+    simulated(serving({}, notes, isStrict), async (world) => {
+      const ada = await connect(world, 'ada')
+      const watched = (how: string) => ada.watch.key('k').failing(how).next()
+      for (const call of [ada.key('k').fail, ada.key('k').failing, watched]) {
+        for (const how of ['type', 'range', 'quorate', 'assert'])
+          await expect(call(how)).rejects.toThrow(/^the (function|store) /)
+        await expect(call('refusal')).rejects.toThrow('sold out')
+      }
+    }),
 )
 
 test('the failures of all stores share a quarter of the quota', () =>

@@ -1,4 +1,4 @@
-// Whether a migration sees the defaults of new fields.
+// New fields get their defaults after the migrations.
 import { describe, expect, test } from 'vitest'
 import { defineStore } from '../../src/index.ts'
 import type { Migration } from '../../src/index.ts'
@@ -18,48 +18,40 @@ const release = (form: string, state: object, changes: object = {}) =>
 
 const fill: Migration = (issue) => void (issue.status ??= issue.isClosed ? 'closed' : 'open')
 const addTag: Migration = (issue) => void issue.tags.push('old')
-const CASES: [string, string | undefined, Migration, object][] = [
-  ['??= assigns', 'after', fill, { status: 'closed' }],
-  ['??= finds the default', 'before', fill, { status: 'open' }],
-  [
-    'a default can be changed',
-    undefined,
-    (issue) => void issue.tags.push(issue.status),
-    { tags: ['open'] },
-  ],
-  [
-    'a helper gets the default',
-    undefined,
-    (issue) => {
-      if (!issue.isClosed) issue.tags ??= []
-      addTag(issue)
-    },
-    { tags: ['old'] },
-  ],
-  [
-    'only stored fields are present',
-    'after',
-    (issue) => void (issue.tags = Object.keys(issue as object)),
-    { tags: ['isClosed'] },
-  ],
-]
+const listFields: Migration = (issue) => void (issue.tags = Object.keys(issue as object))
 
 describe.each(['perKey', 'initial'])('with %s', (form) => {
-  test.each(CASES)(
-    '%s if migrationDefaults is %s',
-    async (_, migrationDefaults, migration, changed) => {
-      const store = testStore(release(form, { isClosed: false }))
-      await store.key('k').close()
-      const next = await store.upgrade(
-        release(form, DEFAULTS, { version: 2, migrations: { 2: migration }, migrationDefaults }),
-      )
-      expect(await next.key('k').get()).toEqual({ isClosed: true, ...DEFAULTS, ...changed })
+  async function migrated(migration: Migration, changes: object = {}): Promise<unknown> {
+    const store = testStore(release(form, { isClosed: false }))
+    await store.key('k').close()
+    const next = release(form, DEFAULTS, { version: 2, migrations: { 2: migration }, ...changes })
+    return (await store.upgrade(next)).key('k').get()
+  }
+
+  test.each([{}, { migrationDefaults: 'after' }])(
+    '??= assigns a new field with %o',
+    async (changes) => {
+      expect(await migrated(fill, changes)).toEqual({
+        isClosed: true,
+        ...DEFAULTS,
+        status: 'closed',
+      })
     },
   )
+
+  test('a migration sees only the stored fields', async () => {
+    expect(await migrated(listFields)).toEqual({ isClosed: true, ...DEFAULTS, tags: ['isClosed'] })
+  })
+
+  test('a migration that expects a default fails', async () => {
+    await expect(migrated(addTag)).rejects.toThrow(
+      form === 'initial' ? 'first set it with ??=' : 'push',
+    )
+  })
 })
 
 test('invalid migration options are refused', () => {
-  expect(() => release('perKey', {}, { migrationDefaults: true })).toThrow('"before" or "after"')
+  expect(() => release('perKey', {}, { migrationDefaults: 'before' })).toThrow('??=')
   expect(() => release('perKey', {}, { migrationFailuresMax: -1 })).toThrow('migrationFailuresMax')
   expect(() => release('initial', {}, { migrationFailuresMax: 0 })).toThrow('needs perKey')
 })

@@ -63,8 +63,8 @@ function scene(scenario: (scene: Scene) => Promise<void>): Promise<void> {
 }
 
 test.each([
-  [201, undefined, '"199", "200"'],
-  [1, 0, '"399"'],
+  [201, 200, '"199", "200"'],
+  [1, undefined, '"399"'],
 ])(
   '%i failures with a tolerance of %s stop the first host, and no shard switches',
   (count, tolerated, keys) =>
@@ -84,19 +84,28 @@ test.each([
     }),
 )
 
-test('by default, a deployment continues if half of the records fail', () =>
+test('a deployment continues with as many failures as migrationFailuresMax allows', () =>
   scene(async ({ on, deploy, status, eventually }) => {
-    await deploy('a', failing(200))
+    await deploy('a', failing(200, 200))
     expect(on('a').cluster.hasCaughtUp()).toBe(true)
-    await deploy('b', failing(200))
+    await deploy('b', failing(200, 200))
     await eventually(async () => expect((await status('c'))?.store?.records?.failed).toBe(200))
+  }))
+
+test('the failure of a migration that expects a default explains when defaults are added', () =>
+  scene(async ({ deploy, status }) => {
+    const migrations = { 2: (issue: { tags: string[] }) => void issue.tags.push('old') }
+    await deploy('a', { version: 2, perKey: { count: 0, tags: [] }, migrations })
+    expect((await status('c'))?.store?.problems.join()).toContain(
+      '"tags", get their defaults after',
+    )
   }))
 
 test('a host whose trial has failed counts toward no majority, until the record is corrected', () =>
   scene(async ({ deploy, add, versions, pass, eventually }) => {
-    await deploy('b', failing(1, 0))
+    await deploy('b', failing(1))
     await add(399, -1)
-    await deploy('a', failing(1, 0))
+    await deploy('a', failing(1))
     expect(versions()).toEqual([1, 1, 0])
     await pass(40_000)
     await eventually(() => expect(versions()).toEqual([2, 2, 0]))

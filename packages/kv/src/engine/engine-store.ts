@@ -9,7 +9,6 @@ import type { BackupOptions, KvBackups } from '../backup/backup.ts'
 import type { KvLifetime } from '../kv.ts'
 import type { KvView } from '../kv-view.ts'
 import { LockingOperations } from '../locks/locks.ts'
-import { checkStrictHelpers } from '../operations/call-options.ts'
 import type { KvEngine } from './engine.ts'
 import { EngineRouter } from './engine-router.ts'
 
@@ -39,14 +38,8 @@ export interface EngineStoreOptions {
    * @defaultValue 65,536
    */
   readonly callsMax?: number | undefined
-  /**
-   * The default of `strictHelpers` for `atomically`, on this store and its views.
-   *
-   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
-   *
-   * @defaultValue `false`
-   */
-  readonly strictHelpers?: boolean | undefined
+  /** @hidden */
+  readonly strictHelpers?: true | undefined
 }
 
 /**
@@ -84,7 +77,6 @@ const OPTIONS: OptionNames<EngineStoreOptions> = {
  */
 export function engineStore(engine: KvEngine, options: EngineStoreOptions): EngineStore {
   checkOptionNames('engineStore', options, OPTIONS)
-  checkStrictHelpers(options.strictHelpers)
   return new StoreOnEngine(engine, options)
 }
 
@@ -106,7 +98,6 @@ class StoreOnEngine extends LockingOperations implements EngineStore {
       commandBytesMax: engine.transactionBytesMax,
       partOpsMax: engine.opsMax,
       newName: operationNames(clock, random.fork('locks')),
-      strictHelpers: options.strictHelpers,
     })
     this.#engine = engine
     this.#router = router

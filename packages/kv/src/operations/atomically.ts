@@ -19,7 +19,7 @@ import { afterWatchStarts } from './starting-watches.ts'
 
 /** Calls `run` until its reads and writes commit. */
 export function runAtomically<In, Out, T>(
-  context: TransactionContext & Pick<AtomicallyOptions, 'strictHelpers'>,
+  context: TransactionContext,
   format: ValueFormat<In, Out>,
   run: (tx: KvTransaction<In, Out>) => T | Promise<T>,
   options: AtomicallyOptions,
@@ -28,7 +28,7 @@ export function runAtomically<In, Out, T>(
     throw new TypeError(`atomically must be given a function, got ${typeof run}`)
   const bypassing = bypassingWritesOf(context.router)
   const suspicion = { hasEnclosedWrite: false }
-  const grace: Grace = { isStrict: (options.strictHelpers ?? context.strictHelpers) === true }
+  const grace: Grace = {}
   return untilCommitted<T>(context, options, async (attempt) => {
     const reads = new ReadSet(attempt, options.lifetimes === true)
     const calls = new UnawaitedCalls()

@@ -1,5 +1,4 @@
 // Rejects unknown call options. Otherwise a misspelt `prefix` would silently scan the whole store.
-import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { checkOptionNames, checkTimeout, rejectUnknownOptions } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
@@ -88,19 +87,9 @@ export function checkCallOptions<Options extends object>(
     throw new TypeError(`the options of ${of} are an object, got ${shownType(given)}`)
   }
   // Nothing is allocated for a call that is right: this is done for each.
-  for (const name in given) if (!Object.hasOwn(known, name)) checkOptionNames(of, given, known)
+  for (const name in given)
+    if (!Object.hasOwn(known, name) || name === 'strictHelpers') checkOptionNames(of, given, known)
   checkTimeout((given as CallOptions).timeoutMs)
-}
-
-/**
- * Checks the option `strictHelpers` of a store or client. A string such as `'true'` would silently leave the check off.
- *
- * @throws QuorateError `INVALID_OPTIONS` unless it is a boolean or absent
- */
-export function checkStrictHelpers(value: unknown): void {
-  if (value === undefined || typeof value === 'boolean') return
-  const message = `strictHelpers must be true or false, got ${shownType(value)}`
-  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 type Fields = Readonly<Record<string, true>>

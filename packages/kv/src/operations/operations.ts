@@ -124,8 +124,6 @@ export interface OperationsContext {
   readonly valueBytesMax?: number | undefined
   /** Most writes of a batch that go to a shard together, unless the batch is atomic. Default: all. */
   readonly partOpsMax?: number | undefined
-  /** For calls of `atomically` that omit this option. */
-  readonly strictHelpers?: boolean | undefined
   /** Counts calls for a store that finishes them when it closes. */
   readonly calls?: ActiveCalls | undefined
   /** The sessions of batches. Default: those of the router. */

@@ -1,5 +1,5 @@
 // Detects a missing `await` in the function of a transaction, which would otherwise commit only some of its writes.
-// A helper that only reads is no mistake: it may be an unused prefetch, or the loser of a `Promise.race` (ADR 72).
+// A helper that only reads, and ends soon, is no mistake: it may be an unused prefetch, or the loser of a `Promise.race` (ADR 72).
 import { QuorateError } from '@quorate/core'
 import { backoffMs, sleep } from '@quorate/core/internal'
 import { ResumedCode, afterMicrotasks, warn } from './async-context.ts'
@@ -17,8 +17,6 @@ const warnedOfRead = new WeakSet<object>()
 /** The end of the wait for helpers. Attempts share it, since a retry waits with its keys reserved. */
 export interface Grace {
   untilMs?: number
-  /** Whether a helper that outlasts the wait fails the transaction. */
-  readonly isStrict: boolean
 }
 
 /** The calls of one attempt's `tx`. */
@@ -92,7 +90,7 @@ export class UnawaitedCalls {
    * Lets the code that still waits for reads run to its end, and then refuses further calls. Only running that code shows
    * whether it writes. It may never end, so work other than reads is awaited only within the grace period.
    *
-   * @throws QuorateError `INVALID_ARGUMENT` if that code writes, has an unhandled error, or outlasts a strict grace period
+   * @throws QuorateError `INVALID_ARGUMENT` if that code writes, has an unhandled error, or outlasts the grace period
    */
   async finish(attempt: Attempt, grace: Grace): Promise<void> {
     const { clock, routes } = attempt.router
@@ -112,7 +110,7 @@ export class UnawaitedCalls {
           await resumed.observe(() => runAll(this.#deliveries))
         } else if (isPending && isWithin(grace, attempt)) {
           await withinDeadline(attempt, () => sleep(clock, backoffMs(++polls, 1, POLL_MS_MAX)))
-        } else if (isPending && grace.isStrict) throw missingAwait()
+        } else if (isPending) throw missingAwait()
         else break
       }
     } catch (error) {

@@ -169,16 +169,6 @@ describe('a helper that is still running', () => {
     expect([await fleet.run(balances(accounts)), codes]).toEqual([[80, 100], []])
   })
 
-  test('and never ends does not make contending transactions time out', async () => {
-    const { fleet, accounts } = await openBank()
-    const run = async (tx: Tx): Promise<void> => {
-      await add(tx, 'a', 1)
-      void tx.get('z').then(() => new Promise(() => {}))
-    }
-    await fleet.run(Promise.all(Array.from({ length: 30 }, () => accounts.atomically(run))))
-    expect(await fleet.run(balances(accounts))).toEqual([130, 100])
-  })
-
   test('and reads during the commit gets CLOSED, and the transaction commits', async () => {
     const { fleet, accounts } = await openBank()
     const codes = warnings()
@@ -195,7 +185,6 @@ describe('a helper that is still running', () => {
     const { fleet, accounts } = await openBank()
     const codes = warnings()
     const helper = async (tx: Tx): Promise<void> => {
-      await tx.get('z')
       await sleep(fleet.clock, 3_000)
       tx.put('z', 0)
     }
@@ -204,16 +193,13 @@ describe('a helper that is still running', () => {
     expect(codes).toEqual(['QUORATE_LATE_WRITE'])
   })
 
-  test('and outlasts the wait fails the transaction with strictHelpers', async () => {
+  test('and outlasts the wait fails the transaction', async () => {
     const { fleet, accounts } = await openBank()
     const withdraw = (helperMs: number): Promise<void> =>
-      accounts.atomically(
-        async (tx) => {
-          await add(tx, 'a', -1)
-          void tx.get('z').then(() => sleep(fleet.clock, helperMs))
-        },
-        { strictHelpers: true },
-      )
+      accounts.atomically(async (tx) => {
+        await add(tx, 'a', -1)
+        void tx.get('z').then(() => sleep(fleet.clock, helperMs))
+      })
     await fleet.run(withdraw(100))
     await expect(fleet.run(withdraw(3_000))).rejects.toMatchObject({
       details: { reason: 'missing-await' },

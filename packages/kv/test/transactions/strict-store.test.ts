@@ -1,4 +1,4 @@
-// `strictHelpers` as an option of a store or client: its views inherit it, and a call overrides it.
+// A helper that outlasts the wait fails its transaction in every kind of store, and no option changes that.
 import { sleep } from '@quorate/core/internal'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
@@ -9,7 +9,7 @@ import { MachineEngine } from '../support/machine-engine.ts'
 type Form = 'createKv' | 'connect' | 'engineStore'
 
 /** Opens a store with the option. `outcome` runs a transaction whose helper outlasts the wait. */
-async function open(form: Form, strictHelpers: boolean | undefined) {
+async function open(form: Form, strictHelpers?: true) {
   const { fleet, kv } = await openBank('a', form === 'createKv' ? { strictHelpers } : {})
   const { clock, network } = fleet
   let store: KvView = kv
@@ -37,26 +37,26 @@ async function open(form: Form, strictHelpers: boolean | undefined) {
 }
 
 const REFUSED = { reason: 'missing-await', isWritten: false }
-const COMMITTED = { reason: undefined, isWritten: true }
 
-describe.each<Form>(['createKv', 'connect', 'engineStore'])('strictHelpers of %s', (form) => {
-  test('applies to the store and its views, unless a call turns it off', async () => {
-    const { store, outcome } = await open(form, true)
-    expect(await outcome(store)).toEqual(REFUSED)
-    expect(await outcome(store.at('a/').at('b/'), { strictHelpers: undefined })).toEqual(REFUSED)
-    expect(await outcome(store, { strictHelpers: false })).toEqual(COMMITTED)
-  })
+describe.each<Form>(['createKv', 'connect', 'engineStore'])('a store of %s', (form) => {
+  test.each([undefined, true as const])(
+    'refuses a slow helper with strictHelpers %s',
+    async (option) => {
+      const { store, outcome } = await open(form, option)
+      expect(await outcome(store)).toEqual(REFUSED)
+      expect(await outcome(store.at('a/').at('b/'), { strictHelpers: option })).toEqual(REFUSED)
+    },
+  )
 
-  test('is off by default, unless a call turns it on', async () => {
-    const { store, outcome } = await open(form, undefined)
-    expect(await outcome(store)).toEqual(COMMITTED)
-    expect(await outcome(store, { strictHelpers: true })).toEqual(REFUSED)
-  })
-
-  test('must be a boolean', async () => {
-    await expect(open(form, 'true' as never)).rejects.toMatchObject({
+  test('refuses strictHelpers: false, also in a call', async () => {
+    const refusal = {
       code: 'INVALID_OPTIONS',
-      message: expect.stringContaining('strictHelpers must be true or false'),
-    })
+      message: expect.stringContaining('await every helper'),
+    }
+    await expect(open(form, false as never)).rejects.toMatchObject(refusal)
+    const { store } = await open(form)
+    const call = async (): Promise<void> =>
+      store.atomically(() => {}, { strictHelpers: false as never })
+    await expect(call()).rejects.toMatchObject(refusal)
   })
 })

@@ -43,14 +43,8 @@ export interface ConnectStoreOptions extends CallOptions, ConnectionObserver {
    * @defaultValue no logging
    */
   readonly logger?: Logger | undefined
-  /**
-   * The default of `strictHelpers` for `atomically`, on a client of `connect` and its views.
-   *
-   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
-   *
-   * @defaultValue `false`
-   */
-  readonly strictHelpers?: boolean | undefined
+  /** @hidden */
+  readonly strictHelpers?: true | undefined
 }
 
 /** Options of `connectStore`. */
@@ -102,7 +96,7 @@ export async function connectKeysWith(
   checkOptionNames('connect', options, { ...OPTIONS, strictHelpers: true })
   const parts = prepare('connect', given, options, dialerOf)
   const dialer = withProxyPath(parts.dialer, parts.addresses, '/client')
-  return connect({ ...parts, dialer, strictHelpers: options.strictHelpers }).catch(withSignInRemedy)
+  return connect({ ...parts, dialer }).catch(withSignInRemedy)
 }
 
 export async function connectWith<Commands, Queries>(

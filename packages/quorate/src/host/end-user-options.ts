@@ -45,12 +45,8 @@ export interface EndUsersOptions {
   readonly stores?: readonly (Pick<StoreDefinition, 'name'> | string)[] | undefined
   /** What one user may use of this host. */
   readonly limits?: EndUserLimits | undefined
-  /**
-   * Hides the message of every error whose type suggests a bug, such as `TypeError`, even if a function throws it deliberately.
-   *
-   * @defaultValue `false`
-   */
-  readonly strictErrors?: boolean | undefined
+  /** @hidden */
+  readonly strictErrors?: true | undefined
   /**
    * Maximum connections from one IP address, of the port's 10,000.
    *

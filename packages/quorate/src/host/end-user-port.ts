@@ -57,7 +57,6 @@ export function planEndUsers(
       stores: names.flatMap((name) => stores.hosted.get(name) ?? []),
       listener,
       limits,
-      strictErrors: endUsers.strictErrors,
       authenticate: withoutClusterUsers(endUsers.authenticate, parts),
     })
     open.push(failure.closeEarly(server))

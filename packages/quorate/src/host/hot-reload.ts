@@ -120,7 +120,7 @@ function shapeOf({ program, partitioner, tasks, replicas, snapshots }: Spec): un
     [commands, queries, tasks?.functions ?? {}].map((functions) => Object.keys(functions).sort()),
     Object.keys(migrations),
     fingerprint(partitioner),
-    [program.migrationDefaults, program.migrationFailuresMax, program.idempotencyWindowMs],
+    [program.migrationFailuresMax, program.idempotencyWindowMs],
     [tasks?.concurrency, tasks?.concurrencyByName],
   ]
 }

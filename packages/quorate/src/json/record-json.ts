@@ -1,5 +1,6 @@
 // Parses the JSON of a record that a person or another program has written, and finds the numbers that parsing rounds.
 // The CLI, the HTTP API and the console share it.
+import { QuorateError } from '@quorate/core'
 
 const NUMBER = /-?\d[\d.eE+-]*/g
 
@@ -17,6 +18,16 @@ export function parseRecordJson(
     if (/^-?\d+$/.test(number) || !Number.isFinite(Number(number))) refuse(number)
     else onRounded(number)
   return value
+}
+
+/**
+ * Refuses valid JSON with an integer that parsing would round, so that two IDs never become one.
+ *
+ * @throws QuorateError `INVALID_ARGUMENT`
+ */
+export function rejectRoundedIds(json: string): void {
+  const id = roundedNumbers(json).find((number) => /^-?\d+$/.test(number))
+  if (id !== undefined) throw new QuorateError('INVALID_ARGUMENT', inexact(id))
 }
 
 /** The numbers in valid JSON that are beyond the safe integers, and would be printed with other digits. */
@@ -43,7 +54,9 @@ function digitsOf(number: string): string {
 }
 
 function refuse(number: string): never {
-  throw new RangeError(
-    `the number ${number.slice(0, 40)} cannot be stored exactly; write it as a string`,
-  )
+  throw new RangeError(inexact(number))
+}
+
+function inexact(number: string): string {
+  return `the number ${number.slice(0, 40)} cannot be stored exactly; write it as a string`
 }

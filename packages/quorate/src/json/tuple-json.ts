@@ -1,6 +1,7 @@
 // Tuple keys as JSON arrays, as people type and read them. The console's page uses this file too.
 import { QuorateError, parseFlatKey } from '@quorate/core'
 import type { KeyPart } from '@quorate/core'
+import { rejectRoundedIds } from './record-json.ts'
 
 /** Whether a JSON value is a tuple of at least one part. */
 export function isTupleJson(value: unknown): value is KeyPart[] {
@@ -23,7 +24,10 @@ export function tupleIn(text: string): KeyPart[] | undefined {
 /** As {@link tupleIn}, but throws `INVALID_ARGUMENT` for any other text. */
 export function parseTuple(text: string): KeyPart[] {
   const parts = tupleIn(text)
-  if (parts !== undefined) return parts
+  if (parts !== undefined) {
+    rejectRoundedIds(text)
+    return parts
+  }
   const message = `a tuple must be a non-empty JSON array of strings and numbers, such as ["users",42], got ${text.slice(0, 100) || 'nothing'}`
   throw new QuorateError('INVALID_ARGUMENT', message)
 }

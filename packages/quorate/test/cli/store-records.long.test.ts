@@ -199,7 +199,7 @@ it('a rounded number is reported in every spelling, and an exact number is not',
     '1e300',
   ])
     expect(await output(number)).toMatch(/^1 record of notes/)
-  expect(await quorate('stores call notes read --key n [9007199254740993]')).toContain('is rounded')
+  expect(await quorate('stores call notes read --key n [9007199254740993]')).toContain('write it as a string')
 })
 
 it('a record over the size limit fails the export by name, and can still be deleted', async () => {

@@ -77,7 +77,7 @@ const refused: readonly [string, unknown, RegExp][] = [
     /which keeps the addresses .* pass data beside storage/,
   ],
   ['a host alone that rejoins', { storage, rejoin: true }, /start a single host without it/],
-  ['text as strictHelpers', { storage, strictHelpers: 'yes' }, /strictHelpers must be true or/],
+  ['text as strictHelpers', { storage, strictHelpers: 'yes' }, /is no longer supported/],
   ['text as rejoin', { storage, rejoin: 'no' }, /rejoin must be true or false/],
 
   ['a port as text', { storage, clients: '7002' }, /clients must be a port .* got "7002"/],

@@ -1,4 +1,4 @@
-// `openStore` and `connect` pass `strictHelpers` on to their transactions.
+// The transactions of `openStore` and `connect` refuse a helper that outlasts the wait.
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, it } from 'vitest'
@@ -12,7 +12,7 @@ function leaveHelper(kv: Kv): Promise<void> {
   })
 }
 
-it('strictHelpers of openStore and of connect each apply to their own transactions', async () => {
+it('openStore and connect refuse a slow helper, and accept strictHelpers: true', async () => {
   const network = memoryNetwork()
   await using store = await openStore({
     storage: memoryStorage(),
@@ -22,16 +22,16 @@ it('strictHelpers of openStore and of connect each apply to their own transactio
   })
   await store.ready()
   await using strict = await connect('client:a', { dialer: network.dialer(), strictHelpers: true })
-  await using lenient = await connect('client:a', { dialer: network.dialer() })
+  await using plain = await connect('client:a', { dialer: network.dialer() })
   const refused = { status: 'rejected', reason: { details: { reason: 'missing-await' } } }
-  expect(await Promise.allSettled([store.kv, strict, lenient].map(leaveHelper))).toMatchObject([
+  expect(await Promise.allSettled([store.kv, strict, plain].map(leaveHelper))).toMatchObject([
     refused,
     refused,
-    { status: 'fulfilled' },
+    refused,
   ])
 })
 
 it('connectStore refuses strictHelpers, because custom stores have no transactions', async () => {
-  const options = { dialer: memoryNetwork().dialer(), strictHelpers: true }
+  const options = { dialer: memoryNetwork().dialer(), strictHelpers: true as const }
   await expect(connectStore('seats', 'client:a', options)).rejects.toThrow(/strictHelpers/)
 })

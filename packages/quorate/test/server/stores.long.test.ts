@@ -297,13 +297,9 @@ it('a POST with an Idempotency-Key runs once for each user, and its reuse logs o
   expect((await hold(ada, 'x'.repeat(2_000)))[0]).toBe(400)
 })
 
-it('an HTTP argument that is rounded logs one warning', async () => {
-  using warn = vi.spyOn(store.kv.cluster!.host.logger, 'warn')
-  const warningsAfter = async (number: string) => {
-    await http('/seats/holder?key=1A', `[${number}]`)
-    return warn.mock.calls.filter(([fields]) => fields['alarm'] === 'rounded-number').length
-  }
-  expect(await warningsAfter('9007199254740992')).toBe(0)
-  expect(await warningsAfter('9007199254740993')).toBe(1)
-  expect(await warningsAfter('9007199254740995')).toBe(1)
+it('an HTTP argument with an integer that would be rounded is refused', async () => {
+  const statusOf = async (number: string) => (await http('/seats/holder?key=1A', `[${number}]`))[0]
+  expect(await statusOf('{"id":9007199254740993}')).toBe(400)
+  for (const exact of ['9007199254740992', '"9007199254740993"', '1.0000000000000001e+23'])
+    expect(await statusOf(exact)).toBe(200)
 })

@@ -21,10 +21,9 @@ import { rankOrder, saltPairs } from './rank.ts'
 import type { Salts } from './rank.ts'
 import { readRules, zoneMap } from '../zones.ts'
 import type { ZoneRule } from '../zones.ts'
-import type { StrictOption } from '../options.ts'
 
 /** Options that the placement algorithms share. */
-export interface PlacementOptions extends StrictOption {
+export interface PlacementOptions {
   /**
    * Members to place keys on.
    *
@@ -51,6 +50,8 @@ export interface PlacementOptions extends StrictOption {
    * @defaultValue `1`
    */
   readonly version?: number | undefined
+  /** @hidden */
+  readonly strictOptions?: true | undefined
 }
 
 /** The options, complete and checked. */

@@ -2,7 +2,7 @@
 // member has more than (1 + epsilon) times its share, in slots or in current requests.
 import { QuorateError } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
-import { checkInteger } from '@quorate/core/internal'
+import { checkInteger, rejectMisspeltOptions } from '@quorate/core/internal'
 import { checkKey } from '../key.ts'
 import { indexById } from '../members.ts'
 import type { Member, MembershipChange } from '../members.ts'
@@ -19,7 +19,7 @@ import type {
 import { Picker } from '../preference.ts'
 import { zoneMap } from '../zones.ts'
 import type { ZoneRule } from '../zones.ts'
-import { warnOfMisspeltOptions } from '../spelling.ts'
+import { MOVES_KEYS } from '../options.ts'
 
 const SLOT_LIMIT = 65_536
 
@@ -101,7 +101,7 @@ export function checkEpsilon(epsilon: number): number {
  * ```
  */
 export function boundedLoads(base: Placement, options: BoundedLoadsOptions = {}): BoundedLoads {
-  warnOfMisspeltOptions(options, ['epsilon', 'slots'], 'boundedLoads')
+  rejectMisspeltOptions(options, ['epsilon', 'slots'], 'boundedLoads', MOVES_KEYS)
   const epsilon = checkEpsilon(options.epsilon ?? 0.25)
   return new Bounded(base, epsilon, checkInteger('slots', options.slots ?? 4096, 1, SLOT_LIMIT))
 }

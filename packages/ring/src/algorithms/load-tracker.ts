@@ -1,10 +1,10 @@
 // Bounded loads for current requests: each goes to the first member in the order of its key that is
 // below its bound. The only object here that changes.
+import { rejectMisspeltOptions } from '@quorate/core/internal'
 import type { Key, NodeId } from '@quorate/core'
 import { assert } from '@quorate/core'
 import { checkEpsilon, loadBound } from './bounded-loads.ts'
 import type { Placement } from '../placement.ts'
-import { warnOfMisspeltOptions } from '../spelling.ts'
 
 /** Options of {@link loadTracker}. */
 export interface LoadTrackerOptions {
@@ -57,7 +57,7 @@ export interface LoadTracker {
  * ```
  */
 export function loadTracker(placement: Placement, options: LoadTrackerOptions = {}): LoadTracker {
-  warnOfMisspeltOptions(options, ['epsilon'], 'loadTracker')
+  rejectMisspeltOptions(options, ['epsilon'], 'loadTracker')
   return new Tracker(placement, checkEpsilon(options.epsilon ?? 0.25))
 }
 

@@ -167,5 +167,6 @@ class MaglevPlacement extends BasePlacement implements Maglev {
 export function maglevFrom(json: MaglevJson, options: Pick<PlacementOptions, 'hash'> = {}): Maglev {
   const hash = options.hash ?? murmur3
   checkJson(json, 'maglev', hash.name)
-  return maglev({ ...json, hash })
+  const { members, zones, version, tableSize } = json
+  return maglev({ members, zones, version, tableSize, hash })
 }

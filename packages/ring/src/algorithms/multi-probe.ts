@@ -185,5 +185,6 @@ export function multiProbeFrom(
 ): MultiProbe {
   const hash = options.hash ?? murmur3
   checkJson(json, 'multi-probe', hash.name)
-  return multiProbe({ ...json, hash })
+  const { members, zones, version, probes } = json
+  return multiProbe({ members, zones, version, probes, hash })
 }

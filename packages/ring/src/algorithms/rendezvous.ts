@@ -107,5 +107,5 @@ export function rendezvousFrom(
 ): Rendezvous {
   const hash = options.hash ?? murmur3
   checkJson(json, 'rendezvous', hash.name)
-  return rendezvous({ ...json, hash })
+  return new WeightedRendezvous(readHead({ ...json, hash }))
 }

@@ -1,10 +1,10 @@
 // Tokens chosen with the others in view, so that few virtual nodes balance as well as very many
 // random ones. The aim is that of Cassandra's replica-aware allocation (CASSANDRA-7032): what a
 // member holds over all replicas, no more than 1 + 4 / (tokens * replicas) times its share.
-import { checkInteger } from '@quorate/core/internal'
+import { checkInteger, rejectMisspeltOptions } from '@quorate/core/internal'
 import { REPLICAS_MAX } from '../zones.ts'
 import type { TokenAllocator, TokenRequest } from './tokens.ts'
-import { warnOfMisspeltOptions } from '../spelling.ts'
+import { MOVES_KEYS } from '../options.ts'
 
 const CIRCLE = 4_294_967_296
 
@@ -49,7 +49,7 @@ export interface AllocatedTokensOptions {
  * ```
  */
 export function allocatedTokens(options: AllocatedTokensOptions = {}): TokenAllocator {
-  warnOfMisspeltOptions(options, ['replicas'], 'allocatedTokens')
+  rejectMisspeltOptions(options, ['replicas'], 'allocatedTokens', MOVES_KEYS)
   const replicas = checkInteger('replicas', options.replicas ?? 1, 1, REPLICAS_MAX)
   return {
     name: `allocated/${replicas}`,

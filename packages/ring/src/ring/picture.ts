@@ -1,11 +1,10 @@
 // A picture of a ring with the owner of each arc. It is plain SVG text, for a page, a document or a
 // dashboard, and needs neither a browser nor a style sheet.
 import type { NodeId } from '@quorate/core'
-import { rejectStringForList } from '@quorate/core/internal'
+import { rejectStringForList, rejectMisspeltOptions } from '@quorate/core/internal'
 import type { Arc, HashRing } from './hash-ring.ts'
 import type { Placement } from '../placement.ts'
 import type { ShardTable } from '../table/shard-table.ts'
-import { warnOfMisspeltOptions } from '../spelling.ts'
 
 const CIRCLE = 4_294_967_296
 
@@ -78,7 +77,7 @@ const PALETTE = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00
  * ```
  */
 export function ringSvg(ring: HashRing | ShardTable, options: RingSvgOptions = {}): string {
-  warnOfMisspeltOptions(
+  rejectMisspeltOptions(
     options,
     ['size', 'colors', 'highlight', 'marks', 'legend', 'title'],
     'ringSvg',

@@ -17,16 +17,17 @@ import { renumber, saltsOf, SHARDS_MAX, TABLE_MEMBERS_MAX } from './shard-table.
 import { readRules, REPLICAS_MAX, zoneMap } from '../zones.ts'
 import type { ZoneRule } from '../zones.ts'
 import { checkPlacementOptions } from '../options.ts'
-import type { StrictOption } from '../options.ts'
 
 /** Options of {@link rangeTable}. */
-export interface RangeTableOptions<K = Key> extends StrictOption {
+export interface RangeTableOptions<K = Key> {
   /**
    * Members to place keys on.
    *
-   * A string is a member ID with weight 1 and no zone. The list may be empty.
+   * A string is a member ID with weight 1 and no zone.
+   *
+   * @defaultValue none, for a table that only maps keys to shards
    */
-  readonly members: readonly (NodeId | MemberOptions)[]
+  readonly members?: readonly (NodeId | MemberOptions)[] | undefined
   /**
    * Start keys of the initial ranges, except the first range, which starts at the empty key.
    *
@@ -62,6 +63,8 @@ export interface RangeTableOptions<K = Key> extends StrictOption {
    * @defaultValue `1`
    */
   readonly version?: number | undefined
+  /** @hidden */
+  readonly strictOptions?: true | undefined
 }
 
 /** The keys from `start` (inclusive) to `end` (exclusive), in byte order. */
@@ -238,7 +241,7 @@ export function rangeTable(options: RangeTableOptions<Key | readonly KeyPart[]>)
   })
 }
 
-function readTableMembers(given: readonly (NodeId | MemberOptions)[]): readonly Member[] {
+function readTableMembers(given: readonly (NodeId | MemberOptions)[] = []): readonly Member[] {
   const members = readMembers(given)
   if (members.length <= TABLE_MEMBERS_MAX) return members
   throw new QuorateError('LIMIT_EXCEEDED', `A table has at most ${TABLE_MEMBERS_MAX} members`)

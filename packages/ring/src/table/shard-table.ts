@@ -22,7 +22,6 @@ import type { ShardRule, TableParts } from './table-parts.ts'
 import { readRules, REPLICAS_MAX, zoneMap } from '../zones.ts'
 import type { ZoneMap, ZoneRule } from '../zones.ts'
 import { checkPlacementOptions } from '../options.ts'
-import type { StrictOption } from '../options.ts'
 
 /** The most shards that a table can have. */
 export const SHARDS_MAX = 65_536
@@ -31,13 +30,15 @@ export const SHARDS_MAX = 65_536
 export const TABLE_MEMBERS_MAX = 1024
 
 /** Options of {@link shardTable}. */
-export interface ShardTableOptions extends StrictOption {
+export interface ShardTableOptions {
   /**
    * Members to place keys on.
    *
-   * A string is a member ID with weight 1 and no zone. The list may be empty.
+   * A string is a member ID with weight 1 and no zone.
+   *
+   * @defaultValue none, for a table that only maps keys to shards
    */
-  readonly members: readonly (NodeId | MemberOptions)[]
+  readonly members?: readonly (NodeId | MemberOptions)[] | undefined
   /**
    * Number of shards, from 1 to 65,536.
    *
@@ -78,6 +79,8 @@ export interface ShardTableOptions extends StrictOption {
    * @defaultValue `1`
    */
   readonly version?: number | undefined
+  /** @hidden */
+  readonly strictOptions?: true | undefined
 }
 
 /** JSON form of a {@link ShardTable}. */
@@ -207,7 +210,7 @@ export function tableByRule(options: ShardTableOptions, rule: ShardRule): ShardT
   )
 }
 
-function readTableMembers(given: readonly (NodeId | MemberOptions)[]): readonly Member[] {
+function readTableMembers(given: readonly (NodeId | MemberOptions)[] = []): readonly Member[] {
   const members = readMembers(given)
   if (members.length <= TABLE_MEMBERS_MAX) return members
   throw new QuorateError(

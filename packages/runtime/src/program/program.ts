@@ -38,8 +38,7 @@ export interface Program {
    * The migrations by target version. `null` means that the state needs no change for that version.
    */
   readonly migrations: Readonly<Record<number, ((state: never) => unknown) | null>>
-  /** This field and the next two hold the `defineStore` options of the same names. */
-  readonly migrationDefaults?: 'before' | 'after' | undefined
+  /** This field and the next hold the `defineStore` options of the same names. */
   readonly migrationFailuresMax?: number | undefined
   readonly idempotencyWindowMs?: number | undefined
   /**

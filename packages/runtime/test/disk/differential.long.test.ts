@@ -89,7 +89,6 @@ function release(version: number): Program {
     version,
     hasContext: true,
     migrations: { 2: migrate, 3: null },
-    migrationDefaults: 'after',
     idempotencyWindowMs: 30_000,
   }
 }

@@ -3,7 +3,6 @@ import { encodeUtf8 } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
-import { sampleOf } from '../../src/program/store/records/trial-migration.ts'
 import { FAILURES_ID, newFailureLog } from '../../src/program/store/timers/stored-timers.ts'
 import { timerRows } from '../../src/program/store/timers/timer-rows.ts'
 import { TwinShards } from './twin-shards.ts'
@@ -169,20 +168,6 @@ test.each([
     else if (row.state === state) keys.push(row.key)
   }
   expect(keys).toEqual([key])
-  expect(twins.database.readBytes - readBytes).toBeLessThan(10_000)
-})
-
-test('the sample of a migration is spread over the existing keys, and reads no record from disk', async () => {
-  const twins = await restarted()
-  await write(
-    twins,
-    () => 'x'.repeat(10_000),
-    (key) => (key.length === 5 ? { state: undefined, timers: FAILED_WORK } : undefined),
-  )
-  await twins.flush()
-  const { readBytes } = twins.database
-  for (const { records } of [twins.memory, twins.disk])
-    expect(await sampleOf(records, 3)).toEqual(['key-15', 'key-25', 'key-35'])
   expect(twins.database.readBytes - readBytes).toBeLessThan(10_000)
 })
 

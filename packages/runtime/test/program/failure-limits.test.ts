@@ -1,8 +1,5 @@
-// Which failures a shard drops, when a crashing task restarts, and what the log says of causes and defaults.
+// Which failures a shard drops, when a crashing task restarts, and what the log says of causes.
 import { expect, test } from 'vitest'
-import { newFields } from '../../src/json/new-fields.ts'
-import { programOf } from '../../src/program/program.ts'
-import { doubtfulDefaults } from '../../src/program/store/migrations/early-defaults.ts'
 import { TaskIndex } from '../../src/program/store/tasks/task-index.ts'
 import { causeText } from '../../src/program/store/timers/failed-timers.ts'
 import { surplusOf } from '../../src/program/store/timers/failure-expiry.ts'
@@ -43,16 +40,4 @@ test('a circular chain of causes ends', () => {
   const error = new Error('a')
   error.cause = new AggregateError([error], 'b')
   expect(causeText(error)).toBe('AggregateError: b; Error: a; AggregateError: b')
-})
-
-test('a migration that tests for a field which has its default is doubtful', () => {
-  const initial = { status: 'open', tags: [''], owner: '' as string | undefined }
-  const migration = (issue: typeof initial): void => {
-    issue.owner ??= 'ada'
-    if (!issue.status) issue.tags.push('old')
-  }
-  const program = { ...programOf({ initial, commands: {} }), migrations: { 2: migration } }
-  const fields = newFields({}, initial)
-  expect(doubtfulDefaults(program, 1, fields).toSorted()).toEqual(['owner', 'status'])
-  expect(doubtfulDefaults({ ...program, migrationDefaults: 'before' }, 1, fields)).toEqual([])
 })

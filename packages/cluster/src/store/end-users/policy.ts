@@ -12,7 +12,6 @@ import type { StoreRequest, StoreWelcome } from '../remote/protocol.ts'
 import type { SessionPolicy } from '../remote/session-policy.ts'
 import { USER_LIMIT } from './accounts.ts'
 import type { Account } from './accounts.ts'
-import { isUnintended } from './unintended-errors.ts'
 
 /** The request kinds that end users may send. A new kind is refused until it is listed here. */
 const KINDS: readonly StoreRequest['kind'][] = [
@@ -47,7 +46,6 @@ interface PolicyContext {
   readonly account: Account
   readonly callBytesMax: number
   readonly bytesPerShardMax: number
-  readonly strictErrors: boolean
   /** Closes the connection after the responses to its calls in flight have been sent. */
   drain(reason: string): void
 }
@@ -116,18 +114,16 @@ export class EndUserPolicy implements SessionPolicy {
 
   /**
    * Returns the response of a command or query in the form that an end user may see. A successful
-   * result is returned unchanged, and so is an error that the application threw deliberately. For
-   * other errors, the message may be replaced with a generic one, but the name and code are kept.
+   * result is returned unchanged, and so is an error of the application. A bug, such as any
+   * `TypeError`, or a failure of the cluster gets a generic message, but keeps its name and code.
    */
-  response(response: string, isFromCluster: boolean = false): string {
+  response(response: string): string {
     if (!isErrorResponse(response) || response === MOVED) return response
-    const { error, isBug } = JSON.parse(response) as Response & Pick<Required<Response>, 'error'>
+    const { error } = JSON.parse(response) as Response & Pick<Required<Response>, 'error'>
     const { name, code, details } = error
     const withMessage = (message: string): string =>
       JSON.stringify({ error: { name, message, code } })
     if (details !== undefined) return response
-    if (!(this.#context.strictErrors || isFromCluster || isBug || isUnintended(error)))
-      return response
     if (isBugResponse(response)) return withMessage("the function has failed; see the host's log")
     const isForCaller = code === 'CONFLICT' || CALLER_ERRORS.includes(code as ErrorCode)
     return name !== 'QuorateError' || isForCaller ? response : withMessage(HIDDEN)

@@ -36,13 +36,8 @@ export interface ServeEndUsersOptions extends Pick<
   readonly authenticate: AuthenticateEndUser
   /** The usage limits of each user on this host. */
   readonly limits?: EndUserLimits | undefined
-  /**
-   * Hides from end users the message of every error whose type suggests a bug, such as `TypeError`.
-   * The message is hidden even if a command or query throws the error deliberately.
-   *
-   * @defaultValue `false`
-   */
-  readonly strictErrors?: boolean | undefined
+  /** @hidden */
+  readonly strictErrors?: true | undefined
 }
 
 const OPTIONS: OptionNames<ServeEndUsersOptions> = {
@@ -82,11 +77,9 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
  */
 export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Closeable> {
   checkOptionNames('serveEndUsers', options, OPTIONS)
-  const { cluster, stores, listener, authenticate, strictErrors = false } = options
+  const { cluster, stores, listener, authenticate } = options
   if (typeof authenticate !== 'function')
     throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: authenticate must be a function')
-  if (typeof strictErrors !== 'boolean')
-    throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: strictErrors must be true or false')
   const limits = endUserLimits(options.limits)
   const shared = contextOf('serveEndUsers', { cluster, stores, listener })
   const { clock, logger } = shared.host
@@ -103,7 +96,6 @@ export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Clos
         account: accounts.of(client.connection.identity as string),
         callBytesMax: limits.callBytesMax,
         bytesPerShardMax: limits.bytesPerShardMax,
-        strictErrors,
         drain: (reason) => client.drain(reason),
       }),
   }

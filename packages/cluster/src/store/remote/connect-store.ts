@@ -247,9 +247,7 @@ export async function connectByName(
     hasContext: true,
     form: markedForm(description),
   }
-  const partitioner = routesKeys
-    ? (options.partitioner ?? hashRing({ members: [], shards }))
-    : undefined
+  const partitioner = routesKeys ? (options.partitioner ?? hashRing({ shards })) : undefined
   if (partitioner !== undefined) {
     const hashing = fingerprint(partitioner)
     if (!hosts.fits({ shards: partitioner.shards, hashing }, welcome)) {

@@ -25,10 +25,6 @@ export interface SessionPolicy {
   welcome(welcome: StoreWelcome): StoreWelcome
   /** Returns the error of a failed request without the details that the client must not see. */
   error(error: ReplyError): ReplyError
-  /**
-   * Returns the response of a command or query without the details that the client must not see.
-   * `isFromCluster` is true if the response is an error from Quorate itself, not from the command
-   * or query.
-   */
-  response(response: string, isFromCluster?: boolean): string
+  /** Returns the response of a command or query without the details that the client must not see. */
+  response(response: string): string
 }

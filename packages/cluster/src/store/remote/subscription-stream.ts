@@ -114,11 +114,10 @@ export class SubscriptionStream implements StreamHandler {
   #subscribe(id: number, shard: ShardId, query: string): void {
     if (this.#unsent.size - this.#active.size > REFUSALS_MAX) throw tooManyRefusals()
     const { gateway, user, policy, verdicts } = this.#watcher
-    const respond = (response: string, isFromCluster: boolean): void => {
-      this.#unsent.set(id, policy?.response(response, isFromCluster) ?? response)
+    const onResponse = (response: string): void => {
+      this.#unsent.set(id, policy?.response(response) ?? response)
       this.#stream.notify()
     }
-    const onResponse = (response: string): void => respond(response, false)
     // This host cannot reach the subscription's shard. Close the stream, so that the client
     // continues on another host.
     const onStall = (): void => {
@@ -128,10 +127,10 @@ export class SubscriptionStream implements StreamHandler {
     const onError = (error: unknown): void => {
       this.#end(id)
       if (isQuorateError(error, 'CLOSED')) onStall()
-      else respond(errorResponse(error), true)
+      else onResponse(errorResponse(error))
     }
     const verdict = verdicts?.get(query) as Target | string
-    if (typeof verdict === 'string') return respond(verdict, true)
+    if (typeof verdict === 'string') return onResponse(verdict)
     try {
       const ends = policy === undefined ? [] : [policy.subscribe(query)]
       this.#active.set(id, { target: verdict, ends })

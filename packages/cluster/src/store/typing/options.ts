@@ -166,6 +166,7 @@ export interface StoreDeclaration<
   /**
    * The migrations, by version. Each version from 2 to `version` needs an entry: a function that
    * changes the previous version's state in place, or `null` if the state needs no change.
+   * New fields get their initial values after the migrations.
    *
    * With `perKey`, a migration runs for each record, and `this` is a {@link KeyMigrationContext}.
    *
@@ -175,26 +176,17 @@ export interface StoreDeclaration<
     | (Readonly<Record<number, Migration | null>> &
         IfPerKey<PerKey, ThisType<KeyMigrationContext<Inferred<Commands, CommandName>>>>)
     | undefined
-  /**
-   * Whether top-level fields that are missing from a stored state get their initial values before
-   * or after the migrations run.
-   *
-   * The recommended value is `'after'`, which lets a migration see the state exactly as it was
-   * stored.
-   *
-   * @defaultValue `'before'`
-   */
-  readonly migrationDefaults?: 'before' | 'after' | undefined
+  /** @hidden */
+  readonly migrationDefaults?: 'after' | undefined
   /**
    * How many records may fail their migration on one host. Requires `perKey`.
    *
    * Each host first tries the migration on copies of its records. If the migration throws for more
    * records than this limit, the deployment stops.
    *
-   * A record whose migration has failed cannot be used by commands or queries. To stop the
-   * deployment at any failure, set this option to `0`.
+   * A record whose migration has failed cannot be used by commands or queries.
    *
-   * @defaultValue Half of the records.
+   * @defaultValue `0`
    */
   readonly migrationFailuresMax?: number | undefined
   /**

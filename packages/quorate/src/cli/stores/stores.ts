@@ -12,7 +12,7 @@ import {
   watchNamed,
 } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
-import { roundedNumbers, roundingWarning } from '../../json/record-json.ts'
+import { rejectRoundedIds, roundedNumbers, roundingWarning } from '../../json/record-json.ts'
 import { shownKey } from '../../output/keys.ts'
 import { jsonLine, printNote, printResult, table, writeLine } from '../../output/report.ts'
 import { FunctionFailure } from '../../process/exit-codes.ts'
@@ -174,11 +174,13 @@ async function withStore(
 /** A long numeric ID stays a string, because a number would lose digits. */
 function parseArgument(text: string): unknown {
   if (/^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))) return text
+  let value: unknown
   try {
-    const value: unknown = JSON.parse(text)
-    for (const number of roundedNumbers(text)) printNote(roundingWarning(number))
-    return value
+    value = JSON.parse(text)
   } catch {
     return text
   }
+  rejectRoundedIds(text)
+  for (const number of roundedNumbers(text)) printNote(roundingWarning(number))
+  return value
 }

@@ -1,27 +1,14 @@
 // Warns of HTTP calls to custom stores that have probably not done what their sender meant.
 import { isQuorateError } from '@quorate/core'
 import type { Logger } from '@quorate/core'
-import { textOf } from '../../json/bytes-json.ts'
-import { roundedNumbers } from '../../json/record-json.ts'
 
-/** Logs each kind of warning once per store, so that clients cannot flood the log. The default logger prints only warnings with an `alarm`. */
+/** Logs a warning once per store, so that clients cannot flood the log. The default logger prints only warnings with an `alarm`. */
 export class StoreWarnings {
   readonly #logger: Logger
   readonly #conflicts = new Set<string>()
-  readonly #roundings = new Set<string>()
 
   constructor(logger: Logger) {
     this.#logger = logger
-  }
-
-  /** `json` must be valid. The log does not get the number, which may be personal data. */
-  noteArguments(store: string, name: string, json: Uint8Array): void {
-    if (this.#roundings.has(store) || roundedNumbers(textOf(json) ?? '').length === 0) return
-    this.#roundings.add(store)
-    this.#logger.warn(
-      { alarm: 'rounded-number', store, function: name },
-      'a number beyond 2^53 in the arguments of an HTTP call was rounded; send long IDs as strings',
-    )
   }
 
   /** A forwarded header looks like a retry until it comes with another command or other arguments. */

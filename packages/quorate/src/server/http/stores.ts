@@ -7,6 +7,7 @@ import { chargeResponse } from '@quorate/core/internal'
 import { callNamed, checkCall, selectKey, selectShard } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { textOf } from '../../json/bytes-json.ts'
+import { rejectRoundedIds } from '../../json/record-json.ts'
 import { storeNeeds } from '../stores/store-needs.ts'
 import { send, sendJson, statusOf } from './answer.ts'
 import { timeoutOf, withinBudget } from './call.ts'
@@ -73,7 +74,6 @@ export async function callStore(call: Call): Promise<void> {
   const parse = (): NamedCall => {
     const named = { name, shard, key, args: argumentsOf(json) }
     checkCall(gateway.description, named, isEach ? 'each' : isPost ? undefined : 'GET')
-    call.storeWarnings.noteArguments(store, name, json)
     // The body and the budget may have taken a long time.
     check()
     return named
@@ -134,13 +134,20 @@ function shardOf({ query }: Call, { description, spec }: Gateway): NamedCall['sh
 }
 
 function argumentsOf(json: Uint8Array): unknown[] {
+  const text = textOf(json) ?? ''
+  let args: unknown
   try {
-    const args: unknown = JSON.parse(textOf(json) ?? '')
-    if (Array.isArray(args)) return args as unknown[]
+    args = JSON.parse(text)
   } catch {
     // Reported below.
   }
-  throw new QuorateError('INVALID_ARGUMENT', 'the arguments must be a JSON array, such as ["12A"]')
+  if (!Array.isArray(args))
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      'the arguments must be a JSON array, such as ["12A"]',
+    )
+  rejectRoundedIds(text)
+  return args as unknown[]
 }
 
 /** Clients send the key with or without quotes. */

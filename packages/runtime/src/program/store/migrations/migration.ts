@@ -14,7 +14,6 @@ import type { Container } from '../../../json/values.ts'
 import type { ProgramContext } from '../../replica/context.ts'
 import type { Ledger } from '../../state/machine.ts'
 import { migrationsAfter, runMigration } from '../../program.ts'
-import { earlyDefaults } from './early-defaults.ts'
 
 /**
  * Reports that a migration has thrown, that its result is not JSON, or that the storage quota has
@@ -50,24 +49,26 @@ export function* migrationSteps(
     checkGrowth?.(tree.footprint)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
-    addMissing(copy, earlyDefaults(program, fields))
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
       limit(runMigration.bind(undefined, migration, copy['state'], undefined))
       yield []
     }
-    addMissing(copy, fields)
-    yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))
+    const migrated = copy['state'] as Container
+    addFields(migrated, missingFields(migrated, fields))
+    yield* tree.captured((capture) => diff(capture, ['state'], state, migrated))
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
-    const message = `the migration from version ${from.version} to ${program.version} has failed: ${reason.slice(0, 1_024)}`
+    const message = `the migration from version ${from.version} to ${program.version} has failed: ${reason.slice(0, 1_024)}${defaultsHint(fields, cause)}`
     throw new MigrationError(message, { cause })
   }
 }
 
-function addMissing(root: Container, fields: readonly Field[]): void {
-  const state = root['state'] as Container
-  addFields(state, missingFields(state, fields))
+/** Explains a `TypeError` of a migration that may have expected the default value of a new field. */
+export function defaultsHint(fields: readonly Field[], thrown: unknown): string {
+  const [path, key] = fields[0] ?? []
+  if (path === undefined || !(thrown instanceof TypeError)) return ''
+  return ` (new fields, such as "${[...path, key].join('.')}", get their defaults after the migrations; to use one, first set it with ??=)`
 }
 
 /**

@@ -31,8 +31,6 @@ import type { Report } from '../../replica/peers.ts'
 import { Upload, catchUp, propose } from '../../batches/proposer.ts'
 import { migrationCodeOf } from '../records/record-migration.ts'
 import { recordRunOf } from '../records/trial-migration.ts'
-import { newFields } from '../../../json/new-fields.ts'
-import { doubtfulDefaults } from './early-defaults.ts'
 import { trialOf } from './store-trial.ts'
 import type { StoreTrial } from './store-trial.ts'
 import type { Run } from '../../limits/slow-functions.ts'
@@ -212,16 +210,9 @@ export class Migrator {
   }
 
   async #catchUp(): Promise<void> {
-    const { machine, host, logFields } = this.#context
     await catchUp(this.#context)
     this.#hasCaughtUp = true
     this.#trial?.add(this.#context)
-    const { program, version, ledger } = machine
-    const fields = doubtfulDefaults(program, version, newFields(ledger?.initial, program.initial))
-    if (fields.length === 0) return
-    const message =
-      "a migration seems to test whether new fields are absent, but they get their defaults before it runs: set migrationDefaults to 'after', or to 'before' if that is intended"
-    host.logger.warn({ ...logFields, fields }, message)
   }
 
   async #release(): Promise<void> {

@@ -5,28 +5,18 @@
 //
 // The trial passes or fails for all of the store's shards on the host together, because the
 // deployment cannot be rolled back once any shard has switched.
-//
-// Until a shard switches, only a host that still has the previous code can serve it. If all of the
-// shard's hosts have the new code, the shard serves no calls during the trial. To shorten that
-// outage, a long trial tests a sample of the shard's records, and skips the rest if the sample
-// passes.
-import { membersOf } from '@quorate/core'
+import { newFields } from '../../../json/new-fields.ts'
 import { applyBacklogOf } from '../../../lanes/apply-backlog.ts'
 import { stackOf } from '../../calls/stacks.ts'
 import { isStop } from '../../limits/time-limits.ts'
 import { migrationsAfter } from '../../program.ts'
 import type { Program } from '../../program.ts'
 import type { ProgramContext } from '../../replica/context.ts'
-import { surveyMembers } from '../../replica/peers.ts'
-import { passesSample, tryRecords } from '../records/trial-migration.ts'
+import { tryRecords } from '../records/trial-migration.ts'
 import type { TrialFailure } from '../records/trial-migration.ts'
+import { defaultsHint } from './migration.ts'
 
 const NAMED_MAX = 5
-/**
- * A failing trial gives up early once this many records have hit the migration's time limit. Each
- * such record blocks the host for the full length of that limit.
- */
-const STOPS_MAX = 3
 /**
  * The trial waits until all of the store's shards on this host have caught up with their logs. A
  * shard without a quorum cannot catch up, so after this long without progress, the trial starts
@@ -39,18 +29,12 @@ const ABSENT_SHARD_MS = 30_000
  * There is no retry if a record has hit the migration's time limit.
  */
 const RETRY = { msMin: 60_000, factor: 10 }
-/**
- * Sampling may begin once the trial has run for `afterMs`. The sample has about `records` records
- * in total, and at least `perShardMin` from each shard.
- */
-const SAMPLE = { afterMs: 1_000, records: 128, perShardMin: 8 }
 
 /**
- * The numbers of records by trial result. `presumed` records were not tried, but are assumed to
- * pass because a sample has passed. `stopped` records are failed records that hit the time limit.
- * `named` holds the first few failures, for the error message.
+ * The numbers of records by trial result. `stopped` records are failed records that hit the time
+ * limit. `named` holds the first few failures, for the error message.
  */
-type Tally = Record<'passed' | 'presumed' | 'failed' | 'stopped', number> & {
+type Tally = Record<'passed' | 'failed' | 'stopped', number> & {
   readonly named: TrialFailure[]
 }
 
@@ -122,13 +106,12 @@ export class StoreTrial {
     return hasWaited || this.#shards.size >= (localShards?.() ?? 0)
   }
 
-  async #tryAll({ host, store, machine: { program } }: ProgramContext): Promise<void> {
+  async #tryAll({ host, store, machine }: ProgramContext): Promise<void> {
+    const { program } = machine
     const beganMs = host.clock.now()
     const tally = { ...this.#tally, named: [...this.#tally.named] }
     const shards = [...this.#shards].filter((shard) => !this.#counted.has(shard))
-    const size = Math.max(SAMPLE.perShardMin, Math.ceil(SAMPLE.records / shards.length))
-    const sample = { size, fromMs: beganMs + SAMPLE.afterMs }
-    for (const shard of shards) if (!isHopeless(tally, program)) await count(shard, tally, sample)
+    for (const shard of shards) if (!isHopeless(tally, program)) await count(shard, tally)
     const { passed, failed, stopped, named } = tally
     const [first] = named
     const fields = { store, passed, failed, error: first?.thrown, stack: stackOf(first?.thrown) }
@@ -145,7 +128,8 @@ export class StoreTrial {
       this.failure = undefined
       return
     }
-    this.failure = `${summary}; the trial has changed nothing: correct the migration, raise migrationFailuresMax, or roll this host back and correct the records`
+    const hint = defaultsHint(newFields(machine.ledger?.initial, program.initial), first?.thrown)
+    this.failure = `${summary}${hint}; the trial has changed nothing: correct the migration, raise migrationFailuresMax, or roll this host back and correct the records`
     host.logger.error(fields, this.failure)
     const pauseMs = Math.max(RETRY.msMin, RETRY.factor * (host.clock.now() - beganMs))
     this.#retryAtMs = stopped > 0 ? Infinity : host.clock.now() + pauseMs
@@ -155,7 +139,7 @@ export class StoreTrial {
 }
 
 function newTally(): Tally {
-  return { passed: 0, presumed: 0, failed: 0, stopped: 0, named: [] }
+  return { passed: 0, failed: 0, stopped: 0, named: [] }
 }
 
 function isOld({ machine }: ProgramContext): boolean {
@@ -163,39 +147,20 @@ function isOld({ machine }: ProgramContext): boolean {
   return handover === undefined && version > 0 && version < program.version
 }
 
-function isTolerated({ passed, presumed, failed }: Tally, program: Program): boolean {
-  return failed <= (program.migrationFailuresMax ?? passed + presumed)
+function isTolerated({ failed }: Tally, program: Program): boolean {
+  return failed <= (program.migrationFailuresMax ?? 0)
 }
 
+/** A failing trial ends early once a record has hit the time limit, because each such record blocks the host. */
 function isHopeless(tally: Tally, program: Program): boolean {
-  const stopsMax = program.migrationFailuresMax === undefined ? STOPS_MAX : 1
-  return tally.stopped >= stopsMax && !isTolerated(tally, program)
+  return tally.stopped > 0 && !isTolerated(tally, program)
 }
 
-/**
- * Tries the migration on a shard's records, and adds the results to the tally.
- *
- * The records of a shard that has already switched count as passed. This matters because, by
- * default, a trial fails if more than half of the counted records fail. A host that restarts during
- * a deployment may have only one shard left to switch. If only that shard's records were counted, a
- * single bad record could fail the trial.
- */
-async function count(
-  shard: ProgramContext,
-  tally: Tally,
-  sample: { readonly size: number; readonly fromMs: number },
-): Promise<void> {
-  const { program, records, version } = shard.machine
-  if (!isOld(shard) || migrationsAfter(program, version).length === 0) {
-    tally.passed += records.size - records.failed.size
-    return
-  }
-  // `migrationFailuresMax` limits the failures among all records, so a sample is not enough if that
-  // option is set.
-  let maySample = program.migrationFailuresMax === undefined
-  let untried = records.size - records.failed.size
+/** Tries the migration on a shard's records, and adds the results to the tally. */
+async function count(shard: ProgramContext, tally: Tally): Promise<void> {
+  const { program, version } = shard.machine
+  if (!isOld(shard) || migrationsAfter(program, version).length === 0) return
   for await (const results of tryRecords(shard)) {
-    untried -= results.length
     for (const result of results) {
       if (result === 'passed') tally.passed++
       if (typeof result === 'string') continue
@@ -203,22 +168,5 @@ async function count(
       if (isStop(result.thrown)) tally.stopped++
     }
     if (isHopeless(tally, program)) return
-    if (!maySample || untried <= sample.size || shard.host.clock.now() < sample.fromMs) continue
-    maySample = false
-    if ((await isUnserved(shard)) && (await passesSample(shard, sample.size))) {
-      tally.presumed += untried
-      return
-    }
   }
-}
-
-/**
- * Whether no host can serve the shard. This is the case if each of the shard's hosts has reported
- * that it runs a version other than the version of the shard's state.
- */
-async function isUnserved(shard: ProgramContext): Promise<boolean> {
-  const survey = await surveyMembers(shard)
-  return membersOf(shard.replica.consensus().membership).every(
-    (id) => (survey.get(id)?.version ?? shard.machine.version) !== shard.machine.version,
-  )
 }

@@ -12,7 +12,6 @@ import type { Invocation } from '../../calls/messages.ts'
 import { runMigration } from '../../program.ts'
 import type { Program } from '../../program.ts'
 import { keyOf } from '../../limits/time-limits.ts'
-import { earlyDefaults } from '../migrations/early-defaults.ts'
 import { fieldsToAdd, removedFields } from './default-fields.ts'
 import type { StoredRecord } from './record.ts'
 
@@ -30,8 +29,6 @@ export function migratedCopy(
   if (stored.version > version) throw new RangeError('a record cannot be rolled back')
   if (isStopped(stored, program)) throw new Error(failure?.error)
   let record = asStored({ version, state, timers, removed })
-  const early = earlyDefaults(program, fieldsToAdd(record, initial))
-  addFields(record.state as Container, early)
   let isDeleted = false
   const target = { exists: true, delete: () => void (isDeleted = true) }
   for (let next = stored.version + 1; next <= version; next++) {

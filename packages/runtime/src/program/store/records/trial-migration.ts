@@ -8,7 +8,6 @@ import { errorText } from '../timers/failed-timers.ts'
 import { errorResponse } from '../../calls/messages.ts'
 import type { Run } from '../../limits/slow-functions.ts'
 import { isStop, keyOf, recordLimitOf, stoppedError } from '../../limits/time-limits.ts'
-import type { RecordIndex } from './record-index.ts'
 import { migratedCopy, migrationCodeOf } from './record-migration.ts'
 import { needsMigration } from './record.ts'
 
@@ -18,9 +17,6 @@ const SLICE = { records: 256, ms: 10 }
  * the same store blocks another host.
  */
 const WAIT_MS = 500
-const SAMPLE_FAILURE_RATIO = 0.1
-/** The number of keys per disk read. */
-const SAMPLE_PAGE_KEYS = 512
 
 /** A record whose migration has thrown, or was stopped at its time limit. */
 export interface TrialFailure {
@@ -50,13 +46,10 @@ export function recordRunOf(
 }
 
 /**
- * Tries the migration on the records of `keys`, and yields the results of each time slice. Commands
+ * Tries the migration on the shard's records, and yields the results of each time slice. Commands
  * may change the records between two slices.
  */
-export async function* tryRecords(
-  context: ProgramContext,
-  keys: Iterable<string | Promise<void>> = context.machine.records.scan(),
-): AsyncGenerator<readonly TrialResult[]> {
+export async function* tryRecords(context: ProgramContext): AsyncGenerator<readonly TrialResult[]> {
   const { host, slow, replica } = context
   const untried: string[] = []
   const next = async (): Promise<readonly TrialResult[]> => {
@@ -70,47 +63,11 @@ export async function* tryRecords(
     untried.splice(0, results.length)
     return results
   }
-  for (const key of keys) {
+  for (const key of context.machine.records.scan()) {
     if (typeof key !== 'string') await key
     else for (untried.push(key); untried.length >= SLICE.records;) yield await next()
   }
   while (untried.length > 0) yield await next()
-}
-
-/**
- * Tries the migration on a sample of `size` records. Returns false if too many of them fail, or if
- * one exceeds the time limit.
- */
-export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
-  const sample = await sampleOf(context.machine.records, size)
-  let failed = 0
-  for await (const results of tryRecords(context, sample)) {
-    const failures = results.filter((result) => typeof result === 'object')
-    failed += failures.length
-    if (failed > SAMPLE_FAILURE_RATIO * sample.length) return false
-    if (failures.some(({ thrown }) => isStop(thrown))) return false
-  }
-  return true
-}
-
-/**
- * Returns up to `size` existing keys, picked at regular intervals from all keys. Records in memory
- * are sampled in the order of their creation, and records on disk in key order.
- */
-export async function sampleOf(records: RecordIndex, size: number): Promise<readonly string[]> {
-  const stride = Math.max(1, records.size / size)
-  // Prefer `sortedKeys`, which does not load the records. Like `records.size`, it omits deleted
-  // keys whose records are kept only because they hold tasks or failed timers.
-  const existing = records.sortedKeys('', SAMPLE_PAGE_KEYS)
-  const sample: string[] = []
-  let count = 0
-  for (const key of existing ?? records.scan()) {
-    if (typeof key !== 'string') await key
-    else if (existing === undefined && !records.has(key)) continue
-    else if (count++ === Math.floor((sample.length + 0.5) * stride) && sample.push(key) === size)
-      break
-  }
-  return sample
 }
 
 /**
