@@ -10,7 +10,7 @@ import type { Options } from 'express-rate-limit'
 import { rateLimit as oldestRateLimit } from 'express-rate-limit-oldest'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { rateLimitStore } from '../src/index.ts'
 
 let cluster: TestCluster

@@ -11,6 +11,7 @@ import type {
 import { jsonProblem } from '@quorate/linearizability'
 import { bytesAsJson, bytesOfJson } from './bytes-json.ts'
 import { CommandEnd } from '../process/exit-codes.ts'
+import { rejectRoundedIds } from './record-json.ts'
 import { isTupleJson } from './tuple-json.ts'
 
 const RELATIONS = ['=', '!=', '<', '>'] as const
@@ -53,11 +54,13 @@ export function parseTransaction(text: string): Transaction<KvValue, Transaction
     throw wrong('the transaction', `is not JSON: ${why} (on line ${1 + linesBelow})`)
   }
   const parts = objectOf(value, 'the transaction', ['if', 'do', 'else'])
-  return {
+  const transaction = {
     if: listOf(parts['if'], 'if', condition),
     do: listOf(parts['do'], 'do', step),
     else: listOf(parts['else'], 'else', step),
   }
+  rejectRoundedIds(text)
+  return transaction
 }
 
 /** What a transaction did, as JSON. */

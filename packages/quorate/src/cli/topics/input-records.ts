@@ -4,6 +4,7 @@ import type { NewRecord } from '@quorate/log'
 import { flatKey } from '@quorate/core'
 import { bytesOfJson, textOf } from '../../json/bytes-json.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { roundedNumbers } from '../../json/record-json.ts'
 import { isTupleJson } from '../../json/tuple-json.ts'
 
 /** What a stream has: a value on each line, a record in JSON on each line, or one value. */
@@ -111,6 +112,8 @@ function recordOfJson(line: Buffer, key: Uint8Array | undefined): InputRecord | 
   const value = parsed.value === null ? null : bytesOf(parsed.value)
   if (value === undefined) return form
   if (!('key' in parsed) || parsed.key === null) return { key, value }
+  if (roundedNumbers(text ?? '').length > 0)
+    return 'has a number that cannot be stored exactly; write it as a string'
   const own = bytesOf(isTupleJson(parsed.key) ? flatKey(parsed.key) : parsed.key)
   return own === undefined ? form : { key: own, value }
 }
