@@ -1,4 +1,4 @@
-// Addresses in messages: an address is quoted without its credentials, and a wildcard gets a warning.
+// Network addresses: how messages quote them without credentials, and which are loopback addresses or wildcards.
 import type { Logger } from './observability.ts'
 
 /** Where the next address of a list such as `a=ws://…,b=ws://…` begins. */
@@ -6,6 +6,12 @@ const NEXT_ADDRESS = /(?<=,)(?= ?(?:(?:[\w.-]+=)?[a-z]+:\/\/|[\w.-]+=wss?:?\/))/
 const SCHEME = /^ ?(?:[\w.-]+=)?(?:[a-z][a-z\d+.-]*:\/\/|wss?:?\/+)/i
 const WILDCARD =
   /^(?:[a-z][a-z\d+.-]*:\/\/(?:[^/]*@)?)?(?:0\.0\.0\.0|\[[0:]+\])(?::\d+)?(?:[/?#]|$)|^0*:[0:]+$/i
+const LOOPBACK = /^(?:localhost|::1|(?:::ffff:)?127(?:\.\d+){3})$/
+
+/** Whether only programs of the same machine can reach a listen address, or the local address of a socket. */
+export function isLoopback(address: string): boolean {
+  return LOOPBACK.test(address)
+}
 
 /**
  * An address, or a list of addresses, without the user, password and query.
