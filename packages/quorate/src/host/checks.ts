@@ -60,7 +60,7 @@ export function checkStoreOptions(options: StoreOptions): void {
     )
   if (secret !== undefined && typeof secret !== 'string' && !(secret instanceof Uint8Array))
     throw invalid(`secret must be a string or bytes, got ${typeof secret}`)
-  for (const name of ['rejoin', 'strictHelpers', 'logUnhandledRejections'] as const) {
+  for (const name of ['rejoin', 'logUnhandledRejections'] as const) {
     if (options[name] !== undefined && typeof options[name] !== 'boolean')
       throw invalid(`${name} must be true or false, got ${shown(options[name])}`)
   }

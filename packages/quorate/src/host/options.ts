@@ -1,6 +1,6 @@
 // What a store is opened with. The names are a table too, so that a misspelt one is refused.
 import type { BlobsOptions } from '@quorate/blobs'
-import type { BackupSchedule, StoreDefinition } from '@quorate/cluster'
+import type { BackupSchedule, OperatedProcess, StoreDefinition } from '@quorate/cluster'
 import type {
   ClientListener,
   ConsensusFactory,
@@ -213,12 +213,21 @@ export interface StoreOptions {
    */
   readonly shutdownDelayMs?: number | undefined
   /**
+   * Node's `process`. Pass it unless your program handles signals itself.
+   *
+   * `SIGTERM` and `SIGINT` then close the store, and the process exits with 0. After a failure, it
+   * exits with 1. A second signal ends the process at once. Unhandled rejections are logged.
+   *
+   * @defaultValue No signal is handled, and the process keeps running.
+   */
+  readonly process?: OperatedProcess | undefined
+  /**
    * Whether to log unhandled promise rejections, instead of letting them end the process.
    *
-   * Set it with `stores`. If a command forgets an `await`, one call can otherwise end the leader, and
+   * If a command forgets an `await`, one call can otherwise end the leader, and
    * its retry the next leader. It applies to all rejections of the process, until the store has closed.
    *
-   * @defaultValue `false`
+   * @defaultValue `true` with `process`
    */
   readonly logUnhandledRejections?: boolean | undefined
   /**
@@ -343,15 +352,8 @@ export interface StoreOptions {
    * @defaultValue derived from the heap and container limits, as for `createKv`
    */
   readonly quotaBytes?: number | undefined
-  /**
-   * The default of `strictHelpers` for `atomically`, on `store.kv` and its views.
-   *
-   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
-   * Remote clients pass the option to `connect`.
-   *
-   * @defaultValue `false`
-   */
-  readonly strictHelpers?: boolean | undefined
+  /** @hidden */
+  readonly strictHelpers?: true | undefined
   /**
    * Consensus algorithm of a new store, which must be the same on every host.
    *
@@ -416,6 +418,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   connectionsPerAddressMax: true,
   signInTtlMs: true,
   shutdownDelayMs: true,
+  process: true,
   logUnhandledRejections: true,
   backup: true,
   endUsers: true,

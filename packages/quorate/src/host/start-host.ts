@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { startBlobs } from '@quorate/blobs'
 import type { HostIdentity } from '@quorate/cluster/internal'
-import { HostFailure, logUnhandledRejections, named } from '@quorate/cluster/internal'
+import { HostFailure, checkProcess, logUnhandledRejections, named } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
@@ -59,6 +59,7 @@ export type StartedHost = HostParts & Services
  */
 export async function startHost(options: StartOptions): Promise<StartedHost> {
   const { signal } = options
+  checkProcess('openStore', options.process)
   const credentials = await loadCredentials(options)
   const services = planServices(options)
   const blobOptions = planBlobs(options)
@@ -76,7 +77,8 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
   const { fail } = failure
   try {
     const host = await createHost({ ...plan.host, metrics: services.metrics })
-    if (options.logUnhandledRejections) open.push(logUnhandledRejections(host.logger))
+    if (options.logUnhandledRejections ?? options.process !== undefined)
+      open.push(logUnhandledRejections(host.logger, options.process))
     open.push(
       named('the host', host),
       named('the state database', state),
@@ -114,7 +116,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     await records.open(kv.cluster, host.logger, (database) =>
       stores.start(kv.cluster, database, host.logger, fail),
     )
-    failure.link(kv.identity as HostIdentity, storesOf({ kv, blobs, topics, stores }))
+    failure.link(kv.identity as HostIdentity, () => storesOf({ kv, blobs, topics, stores }))
     const parts = {
       host,
       kv,

@@ -6,7 +6,7 @@ import type {
   StoreClient,
   StoreDefinition,
 } from '@quorate/cluster'
-import { shutDown } from '@quorate/cluster/internal'
+import { exitWithHost, shutDown } from '@quorate/cluster/internal'
 import type { AbortOptions, CallOptions, Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { EmbeddedKv, KvServer } from '@quorate/kv'
@@ -158,7 +158,10 @@ export function storeOf(started: StartedHost, options: StoreOptions): ServingSto
   const clientAddress = clients?.address
   if (options.backup !== undefined) operatedOf(kv).scheduleBackups(options.backup)
   let closing: Promise<void> | undefined
-  const close = (how?: AbortOptions): Promise<void> => (closing ??= stopHost(started, options, how))
+  const close = (how?: AbortOptions): Promise<void> =>
+    (closing ??= stopHost(started, options, how).finally(forgetSignals))
+  const forgetSignals: (() => void) | undefined =
+    options.process && exitWithHost(options.process, host, failure, close)
   return {
     host,
     kv,
