@@ -42,14 +42,12 @@ const COMMIT = { records: 256, recordBytes: 4_194_304, bytes: 524_288 }
  * until the current disk write ends.
  */
 const BACKLOG_MAX = 4
-/** Log entries are applied in slices of this many bytes. A commit can begin between two slices. */
-const SLICE_BYTES = 32_768
 
 /**
  * The first of the root's two parts. The second part is a snapshot of the state machine without the
  * data that is stored in tables.
  */
-interface Saved {
+export interface Saved {
   readonly index: LogIndex
   readonly restore: unknown
   readonly pages: readonly [number: number, length: number]
@@ -58,6 +56,11 @@ interface Saved {
   readonly receiptBytes: number
   readonly sizes: TreeSizes
   readonly peakFootprint: number
+}
+
+/** Reads the first part of a root. */
+export function savedIn({ state }: Root): Saved {
+  return JSON.parse(decodeUtf8(state.bytes())) as Saved
 }
 
 export interface StateContext {
@@ -107,7 +110,7 @@ export class DiskState implements StateStorage {
   constructor(storage: Records, root: Root | undefined, context: StateContext) {
     this.#storage = storage
     this.#root = root
-    this.#saved = root && (JSON.parse(decodeUtf8(root.state.bytes())) as Saved)
+    this.#saved = root && savedIn(root)
     this.#context = context
   }
 
@@ -255,16 +258,15 @@ export class DiskState implements StateStorage {
       const waiting = this.#commitIfDue()
       if (waiting !== undefined) return waiting.then(() => this.#applyRemaining(commands, results))
       if (results.length === commands.length) return results
-      let [end, bytes] = [results.length, 0]
-      while (end < commands.length && bytes < SLICE_BYTES)
-        bytes += (commands[end++] as Command).payload.length
-      const onApplied = (some: readonly Uint8Array[]): void => {
-        results.push(...some)
-        this.#index = (commands[end - 1] as Command).index
-        this.#bytesSinceCommit += bytes
+      // Apply one entry at a time, because a short entry can load and change a large record.
+      const command = commands[results.length] as Command
+      const onApplied = (one: readonly Uint8Array[]): void => {
+        results.push(...one)
+        this.#index = command.index
+        this.#bytesSinceCommit += command.payload.length
       }
       this.#isApplying = true
-      const applied = this.#outer.apply(commands.slice(results.length, end))
+      const applied = this.#outer.apply([command])
       if (isPromise(applied))
         return applied.then(onApplied).then(() => this.#applyRemaining(commands, results))
       onApplied(applied)

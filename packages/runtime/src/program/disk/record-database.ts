@@ -1,6 +1,6 @@
 // The database in which a host keeps the records of its custom stores. All shards in the database
 // share one memory budget for caching records.
-import type { ShardId } from '@quorate/core'
+import type { LogIndex, ShardId } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import { CheckedDatabase } from '../../disk/checked-database.ts'
 import type { KvDatabase } from '../../disk/database.ts'
@@ -8,7 +8,7 @@ import { REOPEN_FREE_BYTES } from '../../disk/free-space.ts'
 import { Records } from '../../disk/records.ts'
 import type { Program } from '../program.ts'
 import { deletePages } from './disk-pages.ts'
-import { DiskState } from './disk-state.ts'
+import { DiskState, savedIn } from './disk-state.ts'
 
 const CACHE_BYTES = 33_554_432
 
@@ -53,6 +53,12 @@ export class RecordDatabase {
     })
     this.#open.add(state)
     return state
+  }
+
+  /** Returns the last log entry that the stored state of a shard contains. It changes nothing. */
+  async appliedIndex(prefix: string, shard: ShardId): Promise<LogIndex> {
+    const root = await new Records(this.checked, prefix, shard).open()
+    return root === undefined ? 0 : savedIn(root).index
   }
 
   /** Deletes the state of a closed shard. Call it after the shard's log has been deleted. */
