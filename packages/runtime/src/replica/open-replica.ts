@@ -27,6 +27,7 @@ import { RunningReplica } from './replica.ts'
 import { groupSubject, isOneOfFew, startRefusal } from '../bootstrap/growth.ts'
 import { PendingCore } from '../bootstrap/pending-core.ts'
 import { SUPERVISED } from '../bootstrap/supervised.ts'
+import { withinLog } from './state-ahead.ts'
 import { isMarked } from '../switchable/era.ts'
 
 /** Opens a group's log. Any storage refuses another algorithm, but only the runtime knows the remedy. */
@@ -91,8 +92,9 @@ export async function openReplica(
   const initial = members === undefined ? undefined : membershipOf(members)
   const isEmpty = recovered.hardState === undefined && recovered.lastIndex === 0
   const mustAsk = isEmpty && guard === undefined && options.isNew !== true
-  const core =
-    initial && mustAsk ? new PendingCore(initial, create, context.mayBootstrap) : create(initial)
+  const core = withinLog(options.group, recovered, appliedIndex, () =>
+    initial && mustAsk ? new PendingCore(initial, create, context.mayBootstrap) : create(initial),
+  )
   if (initial && guard === undefined && context.mayBootstrap && !(SUPERVISED in options)) {
     const founders = membersOf(initial)
     const later = membersOf(core.status().membership).find((id) => !founders.includes(id))
