@@ -750,4 +750,13 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * @internal
    */
   storedExpiry?(key: KvKey, version: number, options: CallOptions): Promise<number | undefined>
+  /**
+   * Resolves with a function that tells whether any of the keys may have been written since this call.
+   *
+   * @internal
+   */
+  trackWrites?(
+    keys: readonly KvKey[],
+    options: CallOptions,
+  ): Promise<(options: CallOptions) => Promise<boolean>>
 }

@@ -7,6 +7,8 @@ import type { BlobListOptions } from '../blobs.ts'
 import type { Settings } from '../options.ts'
 
 const PAGE_ROWS = 64
+/** Without this call option, the key-value store refuses to write the keys of a blob store. */
+const WRITES_BLOB_METADATA = Symbol.for('quorate.writesBlobMetadata')
 
 /** A record with its key, without the prefix of the table. */
 export interface Row<T> {
@@ -100,7 +102,8 @@ export class Table<T extends object> {
   }
 
   #call(signal: AbortSignal | undefined): CallOptions {
-    return { signal, timeoutMs: this.#settings.stepTimeoutMs }
+    const call = { signal, timeoutMs: this.#settings.stepTimeoutMs, [WRITES_BLOB_METADATA]: true }
+    return call
   }
 
   #row(entry: KvEntry): Row<T> {
@@ -114,7 +117,7 @@ export class Table<T extends object> {
     const key = JSON.stringify(entry.keyText())
     throw new QuorateError(
       'MALFORMED',
-      `the key ${key} holds no record of the blob store; restore or delete it`,
+      `the key ${key} holds no record of the blob store; restore it, or pass it to deleteRange as the prefix`,
       { cause },
     )
   }

@@ -4,6 +4,7 @@ import { BackupJob, restoreBackup, verifyBackup } from '@quorate/cluster/interna
 import type { BackupContents } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { WRITES_BLOB_METADATA } from '../operations/blob-metadata.ts'
 import type { Router } from '../routing/router.ts'
 import { added } from './backup.ts'
 import { askHosts, clusterSections } from './cluster-sections.ts'
@@ -129,7 +130,8 @@ async function writeKeys(
   job: BackupJob,
 ): Promise<void> {
   const bytesMax = Math.min(BATCH_BYTES, commandBytesMax / 2)
-  const writes = new Writes(store, job.call, bytesMax, (entries) =>
+  const call = { ...job.call, [WRITES_BLOB_METADATA]: true }
+  const writes = new Writes(store, call, bytesMax, (entries) =>
     job.report(added(job.progress, entries)),
   )
   let skipped = 0

@@ -3,7 +3,10 @@
 import { QuorateError, flatKey } from '@quorate/core'
 import type { DeleteRangeOptions } from '../kv-store.ts'
 import type { KvView } from '../kv-view.ts'
+import type { Router } from '../routing/router.ts'
 import type { KvKey } from '../tuple.ts'
+import { WRITES_BLOB_METADATA, blobPrefixOf, hasBlobStore } from './blob-metadata.ts'
+import { formatOf, storedKey, storedPrefix } from './entry.ts'
 
 /** Most keys that one step removes, and most bytes of them. */
 const STEP_KEYS = 1_000
@@ -12,7 +15,8 @@ const STEP_BYTES = 262_144
 const KEY_OVERHEAD_BYTES = 24
 
 /**
- * Removes all keys of a range and resolves with their number.
+ * Removes all keys of a range and resolves with their number. The metadata of a blob store stays,
+ * unless the option `prefix` names nothing else.
  *
  * @param commandBytesMax - most bytes of one command
  */
@@ -20,6 +24,7 @@ export async function deleteKeys(
   store: Pick<KvView<never, unknown>, 'scan' | 'batch'>,
   options: DeleteRangeOptions<KvKey>,
   commandBytesMax: number,
+  router: Router,
 ): Promise<number> {
   const { prefix, start, end, timeoutMs, signal } = options
   // An empty end is no bound, and for a scan neither is the `null` of a program without types.
@@ -33,6 +38,9 @@ export async function deleteKeys(
     throw new QuorateError('INVALID_ARGUMENT', 'deleteRange takes a prefix, or a start and an end')
   }
   const bytesMax = Math.min(STEP_BYTES, commandBytesMax / 2)
+  const format = formatOf(store)
+  const namesMetadata = prefix !== undefined && blobPrefixOf(storedPrefix(format, prefix))
+  let last: { readonly prefix: string; readonly hasBlobs: boolean } | undefined
   let deleted = 0
   let keys: Uint8Array[] = []
   let bytes = 0
@@ -40,12 +48,18 @@ export async function deleteKeys(
     const ops = keys.map((key) => ({ type: 'delete', key }) as const)
     keys = []
     bytes = 0
-    const results = await store.batch(ops, { timeoutMs, signal })
+    const results = await store.batch(ops, { timeoutMs, signal, [WRITES_BLOB_METADATA]: true })
     deleted += results.filter(({ existed }) => existed === true).length
   }
   try {
     const pages = { keysOnly: true, pageEntries: STEP_KEYS } as const
     for await (const { key } of store.scan({ ...options, ...pages })) {
+      const blobs = namesMetadata ? undefined : blobPrefixOf(storedKey(format, key))
+      if (blobs !== undefined) {
+        if (last?.prefix !== blobs)
+          last = { prefix: blobs, hasBlobs: await hasBlobStore(router, blobs, options) }
+        if (last.hasBlobs) continue
+      }
       const size = key.length + KEY_OVERHEAD_BYTES
       if (keys.length === STEP_KEYS || (keys.length > 0 && bytes + size > bytesMax)) await step()
       keys.push(key)

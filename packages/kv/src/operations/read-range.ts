@@ -13,12 +13,22 @@ import { checkCount } from './bounds.ts'
 import { rangedScan } from './ranged-scan.ts'
 import { FETCHES_MAX, mergedScan } from './scan.ts'
 import type { Page } from './scan.ts'
+import { afterWatchStarts } from './starting-watches.ts'
 
 type CountedPage = Page & { readonly omitted?: number | undefined }
 type PageReader = (shard: ShardId, part: RangeQuery, within?: CallOptions) => Promise<Page>
 
 /** The entries of a range, in order. The bounds in `options` are ignored. */
-export async function readRange(
+export function readRange(
+  router: Router,
+  range: RangeQuery,
+  options: ScanOptions<unknown>,
+): Promise<readonly FoundEntry[] | AsyncIterable<FoundEntry>> {
+  // Each page has the whole timeout, and so has the wait.
+  return afterWatchStarts(router, range, options, () => readEntries(router, range, options))
+}
+
+async function readEntries(
   router: Router,
   range: RangeQuery,
   options: ScanOptions<unknown>,
@@ -58,6 +68,7 @@ export async function countRange(
   range: RangeQuery,
   options: ScanOptions<unknown>,
 ): Promise<number> {
+  await afterWatchStarts(router, range, options, async () => {})
   let hostsCount = true
   const page = async (
     shard: ShardId,

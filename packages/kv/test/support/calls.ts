@@ -33,6 +33,7 @@ export function calls(backupOfAll: readonly Uint8Array[]): Readonly<Record<strin
     getMany: ['read', (store) => store.getMany([key, 'k/2'])],
     scan: ['read', (store) => first(store.scan({ prefix: 'k/' }))],
     storedExpiry: ['host', (store) => store.storedExpiry?.(key, 1, {})],
+    trackWrites: ['read', (store) => store.trackWrites?.([key], {})],
     count: ['read', (store) => store.count({ prefix: 'k/' })],
     watch: [
       'read',
