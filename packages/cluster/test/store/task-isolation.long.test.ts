@@ -135,8 +135,8 @@ test('results that their commands keep do not grow far beyond the quota', () =>
     expect(machine().tree.bytes).toBeLessThan(2 * QUOTA)
   }))
 
-test('failures of deleted keys take at most a quarter of the quota, and expire', () =>
-  fixture()(async ({ on, job, machine, pass, eventually }) => {
+test('failures of deleted keys take at most a quarter of the quota, and never expire', () =>
+  fixture()(async ({ on, job, machine, pass }) => {
     const all = Array.from({ length: 200 }, (_, at) => job(`k${at}`))
     await Promise.all(all.map((each) => each.run(1, 'refuse', 0, { attempts: 1 })))
     await pass(3_000)
@@ -146,5 +146,7 @@ test('failures of deleted keys take at most a quarter of the quota, and expire',
     expect(machine().tree.bytes).toBeLessThan(QUOTA / 4)
     const laterMs = on('a').cluster.timeMs()! + 31 * 86_400_000
     for (const id of 'abc') on(id).cluster.timeMs = () => laterMs
-    await eventually(() => expect(machine().state).toEqual({}))
+    await pass(12_000)
+    const later = await gatewayOf(on('a').part).timers.list({ limit: 1_000 }, 5_000)
+    expect(later.rows).toEqual(rows)
   }))

@@ -18,7 +18,10 @@ import { writeRecords } from '../store/records/record-admin.ts'
 import type { WriteRequest } from '../store/records/record-admin.ts'
 import { charge } from '../store/callers/charges.ts'
 import type { Payer } from '../store/callers/charges.ts'
+import type { Receipt } from '../store/callers/caller-tables.ts'
 import { invokeOnce } from '../store/callers/receipts.ts'
+import { findTask, reviewReceipt } from '../store/callers/task-receipts.ts'
+import type { FindTaskRequest, ReviewRequest } from '../store/callers/task-receipts.ts'
 import type { TimerId } from '../store/timers/timers.ts'
 import { runTaskRequest } from '../store/tasks/task-request.ts'
 import type { TaskRequest } from '../store/tasks/task-steps.ts'
@@ -55,6 +58,11 @@ export class Batch {
     return this.#runner.writes.length + this.#repeatedLength
   }
 
+  /** Whether the batch shrinks the state, or opens a session, without which a client cannot delete. */
+  get helpsToFreeSpace(): boolean {
+    return this.#runner.writes.growth < 0 || this.#opened > 0
+  }
+
   get outcomes(): readonly Outcome[] {
     return this.#runner.outcomes
   }
@@ -70,7 +78,10 @@ export class Batch {
    *
    * @param failure - if given, the request fails with this error, and its command does not run
    */
-  run(request: BatchRequest | TaskRequest | WriteRequest, failure?: Error): string {
+  run(
+    request: BatchRequest | TaskRequest | WriteRequest | FindTaskRequest | ReviewRequest,
+    failure?: Error,
+  ): string {
     this.#runner.failure = failure
     return this.#charging(this.#payerOf(request), () => this.#run(request))
   }
@@ -80,6 +91,8 @@ export class Batch {
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'write') return JSON.stringify(writeRecords(this.#runner, request))
     if (request.type === 'resolve') return valueResponse(resolveFailure(this.#runner, request))
+    if (request.type === 'find-task') return valueResponse(findTask(this.#runner.machine, request))
+    if (request.type === 'review') return valueResponse(reviewReceipt(this.#runner, request))
     if (request.type === 'migrate')
       return this.#runner.migrate(request.key) ? MIGRATED : NOT_MIGRATED
     return request.type === 'open' ? this.#open(request) : this.#call(request)
@@ -96,10 +109,12 @@ export class Batch {
 
   /**
    * Deletes expired receipts. A receipt is the stored response to a call that has an idempotency
-   * key. This method stops when the batch is longer than `lengthMax`.
+   * key. This method stops when the batch is longer than `lengthMax`, and at the receipt of a
+   * task, which `ReceiptReview` must renew or delete first.
    */
   expireReceipts(nowMs: number, lengthMax: number): void {
     for (const id of this.#runner.machine.callers.expired(nowMs)) {
+      if ((this.#runner.callers.get('receipts', id) as Receipt)[3] !== undefined) return
       this.#runner.callers.put('receipts', id, null)
       if (this.length > lengthMax) return
     }

@@ -83,6 +83,11 @@ export interface CallRequest extends Invocation {
    */
   readonly repeatsRefusal?: true | undefined
   /**
+   * The address of the task that makes the call; see `task-receipts.ts`. Gateways remove this field,
+   * and release 0.8.0 ignores it.
+   */
+  readonly task?: string | undefined
+  /**
    * Marks a call from an end user. The group limits how many responses it stores for the sessions
    * of each end user.
    */

@@ -11,8 +11,9 @@
 // that the task failed immediately: before it called a store again or could have awaited any I/O.
 import { isQuorateError } from '@quorate/core'
 import { keyOf } from '../limits/time-limits.ts'
+import type { CallRequest } from './messages.ts'
 
-const REPEATS_REFUSAL = Symbol.for('@quorate/repeats-refusal')
+const FROM_TASK = Symbol.for('@quorate/from-task')
 /**
  * A task fails "immediately" if it fails within this many microtasks of the refusal. That is enough
  * for a rejection to pass through any ordinary depth of async functions, and no I/O completes
@@ -20,6 +21,7 @@ const REPEATS_REFUSAL = Symbol.for('@quorate/repeats-refusal')
  */
 const PROPAGATION_MICROTASKS = 256
 
+type TaskFields = Pick<CallRequest, 'repeatsRefusal' | 'task'>
 type Calls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
 type Select = (where: unknown, options?: { readonly idempotencyKey?: unknown }) => Calls
 
@@ -31,9 +33,14 @@ export class AttemptRefusals {
    */
   latest: string | undefined
   readonly #repeated: string | undefined
+  readonly #task: string
 
-  /** @param repeated - identifies the call whose refusal made the previous attempt fail */
-  constructor(repeated: string | undefined) {
+  /**
+   * @param task - the task's address, which its calls with an idempotency key carry
+   * @param repeated - identifies the call whose refusal made the previous attempt fail
+   */
+  constructor(task: string, repeated: string | undefined) {
+    this.#task = task
     this.#repeated = repeated
   }
 
@@ -59,9 +66,9 @@ export class AttemptRefusals {
         typeof idempotencyKey === 'string'
           ? keyOf(JSON.stringify([store, String(where), idempotencyKey]))
           : undefined
-      const isRepeated = id !== undefined && id === this.#repeated
-      const marked = { ...options, [REPEATS_REFUSAL]: true }
-      const calls = Object.entries(select(where, isRepeated ? marked : options))
+      const fields = { task: this.#task, repeatsRefusal: id === this.#repeated || undefined }
+      const marked = { ...options, [FROM_TASK]: fields satisfies TaskFields }
+      const calls = Object.entries(select(where, id === undefined ? options : marked))
       return Object.fromEntries(calls.map(([name, call]) => [name, this.#watched(call, id)]))
     }
   }
@@ -88,10 +95,7 @@ export class AttemptRefusals {
   }
 }
 
-/**
- * Whether a call with these options must run its command again if the response stored under its
- * idempotency key is a refusal.
- */
-export function repeatsRefusal(options: object): boolean {
-  return REPEATS_REFUSAL in options
+/** Returns the fields that a task adds to a call with these options. */
+export function taskFieldsOf(options: object): TaskFields | undefined {
+  return (options as { readonly [FROM_TASK]?: TaskFields })[FROM_TASK]
 }

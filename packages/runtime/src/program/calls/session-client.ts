@@ -10,7 +10,7 @@ import { answered, timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
 import { CallOrder, orderOf } from './call-order.ts'
 import type { OrderedCall } from './call-order.ts'
-import { repeatsRefusal } from './retried-refusals.ts'
+import { taskFieldsOf } from './retried-refusals.ts'
 import { EARLY, EXPIRED, MOVED, POSTPONED, movedError } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry, sharedPauses } from '../../time/retry.ts'
@@ -112,8 +112,7 @@ export class SessionClient {
     key?: string,
     idempotencyKey?: string,
   ): PreparedCall {
-    const members =
-      this.#headOf(idempotencyKey, repeatsRefusal(options)) + this.#invocationOf(name, args, key)
+    const members = this.#headOf(idempotencyKey, options) + this.#invocationOf(name, args, key)
     return { name, key, hasIdempotencyKey: idempotencyKey !== undefined, members }
   }
 
@@ -266,11 +265,11 @@ export class SessionClient {
    * does not support these keys. The unknown type makes it refuse the request, instead of silently
    * dropping the key.
    */
-  #headOf(idempotencyKey: string | undefined, isRepeat: boolean): string {
+  #headOf(idempotencyKey: string | undefined, options: CallOptions): string {
     const madeBy = this.#channel.user?.()
     if (idempotencyKey === undefined && madeBy === undefined) return '"type":"call",'
     const type = idempotencyKey === undefined || this.#channel.isFromHost ? 'call' : 'idempotent'
-    const head = { type, idempotencyKey, madeBy, repeatsRefusal: isRepeat || undefined }
+    const head = { type, idempotencyKey, madeBy, ...taskFieldsOf(options) }
     return `${JSON.stringify(head).slice(1, -1)},`
   }
 

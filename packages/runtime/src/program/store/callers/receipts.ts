@@ -1,6 +1,9 @@
 // Makes a command take effect at most once per idempotency key. The command's response is stored in
 // an entry called a receipt, and a retry gets the stored response. The receipt is committed
 // atomically with the command's changes.
+//
+// A receipt expires after the store's window. The receipt of a task's call also names that task,
+// and outlasts the window until the task has ended; see `task-receipts.ts`.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isContainer } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
@@ -27,19 +30,33 @@ export function invokeOnce(
   const id = rowId(call.key ?? null, call.user ?? null, idempotencyKey)
   const [nowMs, digest] = [runner.requireTime(), digestOf(call)]
   const stored = rows.get('receipts', id) as Receipt | null
-  if (stored !== null && stored[0] > nowMs) {
+  const { task } = call
+  if (stored !== null && (stored[0] > nowMs || (task !== undefined && stored[3] === task))) {
     if (stored[1] !== digest) return conflict()
+    // A host of release 0.8.0 has stored the receipt without its task.
+    if (task !== undefined && stored[3] === undefined)
+      rows.put('receipts', id, [stored[0], digest, stored[2], task])
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
-  // The receipt stores its absolute expiry time, so all replicas agree on that time even if their
-  // hosts have different values of `idempotencyWindowMs`.
-  const { idempotencyWindowMs = DEFAULT_WINDOW_MS } = runner.machine.program
-  const expiresAt = Math.ceil((nowMs + idempotencyWindowMs) / MINUTE_MS) * MINUTE_MS
+  const expiresAt = expiryOf(runner)
+  const receiptOf = (given: string): Receipt =>
+    task === undefined ? [expiresAt, digest, given] : [expiresAt, digest, given, task]
   const response = runner.invoke('command', call, 0, (given) =>
-    isFinal(given) ? chargeOf(id, [expiresAt, digest, given]) : 0,
+    isFinal(given) ? chargeOf(id, receiptOf(given)) : 0,
   )
-  if (isFinal(response)) rows.put('receipts', id, [expiresAt, digest, response])
+  if (isFinal(response)) rows.put('receipts', id, receiptOf(response))
   return response
+}
+
+/**
+ * Returns the end of a window that begins now, and lasts at most `windowMsMax`. A receipt stores
+ * this absolute time, so all replicas agree on it even if their hosts have different values of
+ * `idempotencyWindowMs`.
+ */
+export function expiryOf(runner: CommandRunner, windowMsMax: number = Infinity): number {
+  const { idempotencyWindowMs = DEFAULT_WINDOW_MS } = runner.machine.program
+  const windowMs = Math.min(idempotencyWindowMs, windowMsMax)
+  return Math.ceil((runner.requireTime() + windowMs) / MINUTE_MS) * MINUTE_MS
 }
 
 /**

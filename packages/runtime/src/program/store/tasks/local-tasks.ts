@@ -5,6 +5,8 @@
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AttemptRefusals } from '../../calls/retried-refusals.ts'
+import { taskAddress } from '../callers/task-receipts.ts'
+import type { TimerId } from '../timers/timers.ts'
 import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
 import type { StoredTask } from './stored-task.ts'
 import type { TaskOutcome } from './task-outcome.ts'
@@ -105,7 +107,9 @@ export class LocalTasks {
     })
     let outcome: TaskOutcome
     let thrown: unknown
-    const refusals = new AttemptRefusals(stored.task.refusal)
+    const place = this.#store.programOf(shard).machine.tasks.get(idempotencyKey) as TimerId
+    const address = taskAddress(this.#store.spec.name, shard, place, idempotencyKey)
+    const refusals = new AttemptRefusals(address, stored.task.refusal)
     try {
       outcome = outcomeOfResult(
         stored,

@@ -37,6 +37,8 @@ export type UseStore = (definition: never) => unknown
 export interface AttemptContext {
   readonly clock: Clock
   readonly requestBytesMax: number
+  /** Where the task is stored; see `taskAddress`. */
+  readonly address: string
   /** A signal that aborts when the host is shutting down and has stopped waiting for attempts. */
   readonly closed: AbortSignal
   /**
@@ -139,8 +141,8 @@ export class TaskAttempt {
   }
 
   async #call(): Promise<void> {
-    const { call, requestBytesMax } = this.#context
-    const refusals = new AttemptRefusals(this.#stored.task.refusal)
+    const { address, call, requestBytesMax } = this.#context
+    const refusals = new AttemptRefusals(address, this.#stored.task.refusal)
     try {
       const result: unknown = await call(this.#abort.signal, refusals)
       this.#report(outcomeOfResult(this.#stored, result, requestBytesMax))

@@ -10,6 +10,9 @@ import { EXPIRED, MOVED } from '../../calls/messages.ts'
 import { TASK_LEASE_MS } from './task-steps.ts'
 import { requestBatcher } from '../../calls/request-batcher.ts'
 import { within } from '../../../time/waiting.ts'
+import { ReceiptReview, taskAddress } from '../callers/task-receipts.ts'
+import type { AskStore } from '../callers/task-receipts.ts'
+import type { TimerId } from '../timers/timers.ts'
 import type { StoredTask } from './stored-task.ts'
 import type { TaskRequest, TaskStep } from './task-steps.ts'
 import { ShardTasks } from './shard-tasks.ts'
@@ -33,6 +36,7 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
   readonly spec: { readonly name: string; readonly tasks?: TaskSettings }
   readonly random: Random
   readonly use: UseStore
+  readonly askStore: AskStore
   /** Sends a group of requests to the leader of a shard, and resolves with their responses. */
   submit(
     shard: ShardId,
@@ -52,6 +56,7 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
 
 /** A replica on this host, and the attempts that this host has started for its tasks. */
 interface Source {
+  readonly shard: ShardId
   readonly tasks: ShardTasks
   readonly send: ReturnType<typeof requestBatcher>
   isSealed(): boolean
@@ -110,11 +115,11 @@ export class TaskRunner {
   }
 
   /**
-   * Keeps starting a replica's due tasks until the returned function is called. Attempts that are
-   * running at that time continue.
+   * Keeps starting a replica's due tasks, and reviewing the receipts that tasks have left in it,
+   * until the returned function is called. Attempts that are running at that time continue.
    */
   watch(local: LocalShard): Unsubscribe {
-    const { host, timeMs, spec, submit } = this.#context
+    const { host, timeMs, spec, submit, askStore } = this.#context
     const tasks = new ShardTasks(
       {
         host,
@@ -135,8 +140,17 @@ export class TaskRunner {
       host.limits.commandBytesMax,
     )
     const isSealed = (): boolean => local.program.machine.handover !== undefined
-    const source: Source = { tasks, send, isSealed, attempts: new Map(), starting: 0 }
-    const update = (): void => this.#update(source)
+    const { shard, program, replica } = local
+    const source: Source = { shard, tasks, send, isSealed, attempts: new Map(), starting: 0 }
+    const isLeader = (): boolean => program.isLeader && replica.status === 'open'
+    const review = new BackgroundJob(
+      host.clock,
+      new ReceiptReview({ machine: program.machine, isLeader, timeMs, askStore, send }),
+    )
+    const update = (): void => {
+      this.#update(source)
+      review.update()
+    }
     const subscriptions = [
       local.program.onChange(update),
       local.replica.on('leadership', includingProvisional(update)),
@@ -145,6 +159,7 @@ export class TaskRunner {
     return () => {
       for (const unsubscribe of subscriptions) unsubscribe()
       tasks.survey.close()
+      review.close()
       this.#sources.delete(source)
     }
   }
@@ -224,11 +239,13 @@ export class TaskRunner {
   #attemptContext(source: Source, stored: StoredTask): AttemptContext {
     const { host, spec, use, follow, onRun } = this.#context
     const { idempotencyKey } = stored.task
+    const place = source.tasks.index.get(idempotencyKey) as TimerId
     const lease = `${this.#random.uint32()}`
     const closed = this.#closed.signal
     return {
       clock: host.clock,
       requestBytesMax: host.limits.commandBytesMax,
+      address: taskAddress(spec.name, source.shard, place, idempotencyKey),
       closed,
       send: async (step: TaskStep) => {
         const request: TaskRequest = { type: 'task', idempotencyKey, lease, ...step }

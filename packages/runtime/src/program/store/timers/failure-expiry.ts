@@ -1,7 +1,6 @@
 // A shard keeps a list of its failed timers and tasks, here called failures. This background job
-// runs on the shard's leader and deletes failures that are older than `TTL_MS`. It deletes further
-// failures if the list exceeds its limit on count or size. The size limit shrinks when other data
-// fills the quota.
+// runs on the shard's leader and deletes failures if the list exceeds its limit on count or size.
+// The size limit shrinks when other data fills the quota. A failure never expires by age.
 import type { CallOptions } from '@quorate/core'
 import { RESOLVED } from '../../calls/messages.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
@@ -12,18 +11,18 @@ import type { ProgramContext } from '../../replica/context.ts'
 import { shareOf } from './failure-index.ts'
 import type { IndexedFailure } from './failure-index.ts'
 
-const TTL_MS = 30 * 86_400_000
 /** The default limit on the number of failures that a shard keeps. */
 export const FAILURES_MAX = 10_000
 const REQUESTS_MAX = 256
 const PAUSE_MS = 1_000
+/** How often an idle shard checks whether other shards have taken the space of its failures. */
+const RECHECK_MS = 5_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
 
 /**
- * Selects the failures to delete: all expired failures, and as many others as it takes to meet
- * `bytesMax` and `countMax`.
+ * Selects as many failures to delete as it takes to meet `bytesMax` and `countMax`.
  *
- * Unexpired failures are grouped by the name of the function that failed, and by whether they can
+ * Failures are grouped by the name of the function that failed, and by whether they can
  * be retried (see `shareOf`). They are selected by these rules:
  *
  * 1. The newest failure of each group is never selected, even if the limits stay exceeded.
@@ -34,18 +33,16 @@ const WITHIN: CallOptions = { timeoutMs: 2_000 }
  */
 export function surplusOf(
   all: readonly IndexedFailure[],
-  nowMs: number,
   bytesMax: number,
   countMax: number = FAILURES_MAX,
 ): readonly IndexedFailure[] {
-  const isExpired = ({ failed }: IndexedFailure): boolean => failed.at + TTL_MS <= nowMs
-  const [surplus, live] = [all.filter(isExpired), all.filter((one) => !isExpired(one))]
-  let [count, bytes] = [live.length, live.reduce((sum, one) => sum + one.bytes, 0)]
+  const surplus: IndexedFailure[] = []
+  let [count, bytes] = [all.length, all.reduce((sum, one) => sum + one.bytes, 0)]
   const fits = (): boolean => count <= countMax && bytes <= bytesMax
   if (fits()) return surplus
   const used = new Map<string, number>()
-  const candidates = live
-    .sort((a, b) => b.failed.at - a.failed.at)
+  const candidates = all
+    .toSorted((a, b) => b.failed.at - a.failed.at)
     .flatMap((one) => {
       const isHandled = one.failed.work === undefined
       const group = shareOf(one)
@@ -67,11 +64,10 @@ export class FailureExpiry implements BackgroundWork {
   readonly #context: ProgramContext
   readonly #submit: SendRequests
   /**
-   * Set if the last `run` found nothing to delete. No new `run` is needed until the failures change
-   * or the oldest one expires at `untilMs`. To detect a change, `stamp` is compared with the
-   * current `FailureIndex.stamp`.
+   * The `FailureIndex.stamp` at which the last `run` found nothing to delete. No new `run` is needed
+   * until the failures change or lose space.
    */
-  #checked: { readonly stamp: object; readonly untilMs: number } | undefined
+  #checked: object | undefined
   #comparedAtMs = -Infinity
 
   constructor(context: ProgramContext, submit: SendRequests) {
@@ -83,8 +79,8 @@ export class FailureExpiry implements BackgroundWork {
     const { machine, replica, isLeader, timeMs } = this.#context
     const { isEmpty, stamp } = machine.timers.failures
     if (isEmpty || !timeMs || !isLeader() || replica.status !== 'open') return Infinity
-    if (this.#checked?.stamp === stamp && this.#hasLostSpace()) this.#checked = undefined
-    return this.#checked?.stamp === stamp ? this.#checked.untilMs - (timeMs() ?? 0) : 0
+    if (this.#checked === stamp && this.#hasLostSpace()) this.#checked = undefined
+    return this.#checked === stamp ? RECHECK_MS : 0
   }
 
   /**
@@ -104,13 +100,11 @@ export class FailureExpiry implements BackgroundWork {
   }
 
   async run(): Promise<number> {
-    const { machine, host, logFields, timeMs, failureBytesMax, failuresMax } = this.#context
-    const nowMs = timeMs?.()
-    if (nowMs === undefined || machine.applying !== undefined) return PAUSE_MS
+    const { machine, host, logFields, failureBytesMax, failuresMax } = this.#context
+    if (machine.applying !== undefined) return PAUSE_MS
     const { stamp, summary } = machine.timers.failures
-    const surplus = surplusOf(summary.all, nowMs, failureBytesMax?.() ?? Infinity, failuresMax?.())
-    const firstAt = summary.all.reduce((at, { failed }) => Math.min(at, failed.at), Infinity)
-    this.#checked = surplus.length === 0 ? { stamp, untilMs: firstAt + TTL_MS } : undefined
+    const surplus = surplusOf(summary.all, failureBytesMax?.() ?? Infinity, failuresMax?.())
+    this.#checked = surplus.length === 0 ? stamp : undefined
     let count = 0
     try {
       for (let at = 0; at < surplus.length; at += REQUESTS_MAX)
@@ -119,7 +113,7 @@ export class FailureExpiry implements BackgroundWork {
       host.logger.debug({ ...logFields, error }, 'the expiry of failures will be retried')
     }
     const message =
-      'failed timers or tasks were too old or too many, or the quota is nearly full; they can no longer be retried'
+      'failed timers or tasks were too many, or the quota is nearly full; they can no longer be retried'
     if (count > 0) host.logger.warn({ alarm: 'failures-dropped', ...logFields, count }, message)
     return PAUSE_MS
   }

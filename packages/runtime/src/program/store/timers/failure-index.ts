@@ -28,8 +28,8 @@ interface Summary {
   readonly counts: FailureCounts
   readonly bytes: number
   /**
-   * A lower bound on the bytes that can be freed by deleting failures before they expire. The
-   * newest failure of each group (see `shareOf`) is not counted, because it is never deleted early.
+   * A lower bound on the bytes that can be freed by deleting failures. The newest failure of each
+   * group (see `shareOf`) is not counted, because only an operator deletes it.
    */
   readonly droppableBytes: number
 }
