@@ -28,8 +28,15 @@ const FORMAT_WITH_TABLES: Readonly<Record<number, number>> = { 2: 4, 3: 5 }
 /**
  * The stored response to a command with an idempotency key. `digest` is a hash of the command's
  * name and arguments. `expiresAt` is in milliseconds since 1970, rounded up to a whole minute.
+ * `task` and `wasMissed` belong to the call of a task; see `task-receipts.ts`.
  */
-export type Receipt = readonly [expiresAt: number, digest: string, response: string]
+export type Receipt = readonly [
+  expiresAt: number,
+  digest: string,
+  response: string,
+  task?: string,
+  wasMissed?: true,
+]
 
 /** The value of a row: a receipt, or a charge in bytes. `null` means that there is no row. */
 export type Row = Receipt | number | null
