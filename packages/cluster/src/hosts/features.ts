@@ -11,6 +11,7 @@ import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
 import { VERSION } from '../version.ts'
 import { VERSION_IS, versionIn } from './feature-level.ts'
 import type { FeatureLevel } from './feature-level.ts'
+import { OldPeers } from './old-peers.ts'
 import type { Suspicion } from './suspicion.ts'
 
 /** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. `kept-work`: see ADR 106. */
@@ -42,7 +43,7 @@ export interface HostWithout {
 
 /** Where features are asked for before they are needed. */
 export interface FeatureLook {
-  readonly host: Pick<Host, 'clock' | 'on' | 'reachable'>
+  readonly host: Pick<Host, 'clock' | 'logger' | 'on' | 'reachable'>
   /** The hosts of the store. */
   hosts(): readonly NodeId[]
 }
@@ -61,6 +62,8 @@ export interface HostFeaturesContext {
 
 /** The features of hosts, as they have reported them, or others that have asked them. */
 export class HostFeatures {
+  /** The peers that have reported a release that this host refuses. */
+  readonly oldPeers: OldPeers = new OldPeers()
   readonly #context: HostFeaturesContext
   /** The last answer of each host; without one, what another host has reported of it. */
   readonly #known = new Map<NodeId, readonly string[]>()
@@ -115,7 +118,10 @@ export class HostFeatures {
     const recallAtMs = host.clock.now() + CONNECT_MS
     const asked = new Set<NodeId>()
     // It can come back with another release, also on a connection that replaces its last one.
-    const stop = host.on('peer', ({ peer }) => void asked.delete(peer))
+    const stop = host.on('peer', ({ peer }) => {
+      asked.delete(peer)
+      this.oldPeers.forget(peer)
+    })
     let timer: Timer
     const look = (): void => {
       for (const id of hosts()) {
@@ -231,10 +237,10 @@ export class HostFeatures {
     const level = entries.find((one) => one.startsWith(LEVEL_IS) && !one.includes(OF))
     this.#levels.set(host, level?.slice(LEVEL_IS.length).split(','))
     const reported = entries.filter((one) => !one.startsWith(LEVEL_IS))
-    this.#known.set(
-      host,
-      reported.filter((feature) => !feature.includes(OF)),
-    )
+    const features = reported.filter((feature) => !feature.includes(OF))
+    this.#known.set(host, features)
+    const refusal = this.oldPeers.onReport(host, versionIn(features))
+    if (refusal !== undefined) this.#look?.host.logger.error({ peer: host }, refusal)
     for (const [other, features] of ofOthers(reported)) {
       if (!this.#known.has(other)) this.#known.set(other, features)
     }

@@ -161,6 +161,6 @@ export class PeerChannel implements LeaderRouter {
 export function foreignHost(host: NodeId): QuorateError {
   return new QuorateError(
     'UNAVAILABLE',
-    `the disk of host ${host} does not belong to this cluster, or the host must be upgraded from release 0.1.0`,
+    `the disk of host ${host} does not belong to this cluster, or the host must be upgraded from a release before 0.8.0: upgrade to 0.8.0 first, or stop all hosts`,
   )
 }

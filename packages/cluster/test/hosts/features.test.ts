@@ -1,5 +1,5 @@
 // Feature negotiation: a new command is allowed only while all hosts support it.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { pass, settled } from '@quorate/test-support/time/outcome'
@@ -141,7 +141,7 @@ test.each([
     onPeer = listener
     return () => {}
   }
-  const host = { clock, on, reachable: () => true } as FeatureLook['host']
+  const host = { clock, logger: silentLogger, on, reachable: () => true } as FeatureLook['host']
   features.learnEarly({ host, hosts: () => HOSTS })
   const refusal = async (): Promise<QuorateError | undefined> => {
     await pass(clock, 1_000, 250)

@@ -1,4 +1,5 @@
 // A fake host for tests of components that watch peer connections.
+import { silentLogger } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
@@ -8,6 +9,7 @@ import { ManualClock } from '@quorate/test-support/time/manual-clock'
 export class Peers {
   readonly clock = new ManualClock()
   readonly metrics = prometheusMetrics()
+  readonly logger = silentLogger
   readonly id = 'a'
   readonly #unreachable = new Set<NodeId>()
   readonly listeners = new Set<(event: object) => void>()
