@@ -1,7 +1,6 @@
 // A set whose hosts keep their disks across restarts, for tests of host identity and disk faults.
 import { QuorateError, createRandom, silentLogger } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
-import { createHost } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk } from '@quorate/storage-memory'
@@ -28,7 +27,7 @@ export class SetOnDisks extends ManualSet {
     const storage = this.#storage(id, epoch)
     const log = (_: unknown, message: string): void => void this.lines.push(`${id}: ${message}`)
     const host = await this.run(
-      createHost({
+      this.createHost({
         id,
         storage,
         clock: this.clock,

@@ -139,6 +139,12 @@ export interface SimClusterOptions {
    * @defaultValue No wrapper.
    */
   readonly wrapTransport?: ((transport: Transport) => Transport) | undefined
+  /**
+   * The option `bootstrap` of a host, asked at each of its starts.
+   *
+   * @defaultValue `() => true`
+   */
+  readonly mayBootstrap?: ((host: NodeId) => boolean) | undefined
   /** Called when data becomes durable; with a `storage`, only for removals. */
   readonly onDurable?: ((event: DurableEvent) => void) | undefined
   /**
@@ -561,6 +567,7 @@ class Cluster implements SimCluster {
       membersOf: () => undefined,
       storage: this.#options.storage,
       wrapTransport: this.#options.wrapTransport,
+      mayBootstrap: this.#options.mayBootstrap,
       groups: [],
       snapshots: { everyEntries: 0, keepEntries: 0 },
       program: (running, files) => this.#program(known, running, files),

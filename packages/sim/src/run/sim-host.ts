@@ -40,6 +40,7 @@ export interface SimHostContext {
   /** Makes the storage of a start. Default: the simulator's own. */
   readonly storage?: StorageFactory | undefined
   readonly wrapTransport?: ((transport: Transport) => Transport) | undefined
+  readonly mayBootstrap?: ((host: NodeId) => boolean) | undefined
   readonly groups: readonly string[]
   /** When replicas take snapshots. */
   readonly snapshots: { readonly everyEntries: number; readonly keepEntries: number }
@@ -272,6 +273,7 @@ export class SimHost {
       id: this.id,
       transport: this.#context.wrapTransport?.(transport) ?? transport,
       storage,
+      bootstrap: this.#context.mayBootstrap?.(this.id),
       limits,
       clock: hostClock(timeline, this.oscillator, process),
       random,

@@ -25,14 +25,14 @@ export class AddressTables {
   /** Gives a starting host its peers; `undefined` if it finds no host to join. */
   async load(
     host: Host,
-    { peers, joins, ...layout }: Settings,
+    { peers, joins, consensus, shards, replicas }: Settings,
   ): Promise<{ readonly file: HostFile; readonly exists: boolean } | undefined> {
     const saved = this.#saved.get(host.id)?.hosts
     const named = withAddresses([], Object.fromEntries(peers.map((id) => [id, `ws://${id}`])))
     const hosts = saved ?? (joins ? await this.#join(host) : named)
     if (hosts === undefined) return undefined
     for (const { id, peer } of presentHosts(hosts)) if (id !== host.id) host.setPeer(id, peer)
-    const plan = { ...layout, cluster: host.cluster, members: peers }
+    const plan = { consensus, shards, replicas, cluster: host.cluster, members: peers }
     return {
       file: { plan, hosts, peerPort: 0, clientPort: 0 },
       exists: joins || saved !== undefined,

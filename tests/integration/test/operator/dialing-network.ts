@@ -9,7 +9,6 @@ import type {
   TransportContext,
   TransportHandlers,
 } from '@quorate/core'
-import { webSockets } from '@quorate/transport-ws'
 import { BACKOFF_MAX_MS } from '../../../../packages/transport-ws/src/backoff.ts'
 
 /** Makes a wrapper for the transports of one simulated cluster. */
@@ -20,7 +19,6 @@ export function dialingNetwork(): (link: Transport) => Transport {
 
 class DialingTransport implements Transport {
   readonly supports: Transport['supports']
-  readonly redialMs = webSockets({ listen: 7_001 }).redialMs
   readonly #link: Transport
   readonly #hosts: Map<NodeId, DialingTransport>
   readonly #addresses = new Map<NodeId, string>()

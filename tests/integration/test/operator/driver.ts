@@ -40,6 +40,8 @@ export type WithCluster = <T>(
 /** A cluster of simulated hosts or of processes. */
 export interface Driver {
   readonly clock: Clock
+  /** Whether the usual command of the initial members has `--no-bootstrap`. */
+  disablesBootstrap: boolean
   /** Starts a host with its usual command, and does not wait for it. */
   start(host: NodeId, deviation?: Deviation): void
   /** Throws if the host has crashed. */
@@ -128,11 +130,13 @@ export interface Settings {
   /** The initial members. */
   readonly peers: readonly NodeId[]
   readonly joins: boolean
+  readonly bootstrap: boolean
 }
 
-/** The command of a host, which is the same at every start unless there is a deviation. */
+/** The command of a host, which is the same at every start unless there is a deviation or the bootstrap was disabled. */
 export function settingsOf(
   { algorithm, initial }: Setup,
+  { disablesBootstrap }: Driver,
   host: NodeId,
   deviation?: Deviation,
 ): Settings {
@@ -142,6 +146,7 @@ export function settingsOf(
     replicas: REPLICAS,
     peers: initial,
     joins: !initial.includes(host),
+    bootstrap: !(disablesBootstrap && initial.includes(host)),
   }
   const wrongPeers =
     initial.length < HOSTS.length

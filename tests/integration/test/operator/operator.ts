@@ -10,7 +10,7 @@ import type { Mistake, Schedule, Step } from './schedule.ts'
 import { ALL_HOSTS, REPLICAS } from './schedule.ts'
 
 const POLL_MS = 250
-/** Longer than an election and the bootstrap delay, so that a wrong quorum has time to form. */
+/** Longer than an election and the wait for connected peers, so that a wrong quorum has time to form. */
 const EXPOSURE_MS = 4_000
 /** Ends a step that hangs. */
 const STEP_MS = 90_000
@@ -174,6 +174,10 @@ class Operator {
   }
 
   async #join(host: NodeId): Promise<void> {
+    if (this.#initial.length < 3 && !this.#driver.disablesBootstrap) {
+      this.#driver.disablesBootstrap = true
+      await this.perform({ type: 'restart', hosts: this.#initial, downMs: 0 })
+    }
     await this.#wipe(host)
     // No host dials a removed host, so the command of an initial member is not enough to add it again.
     const wasInitial = this.#initial.includes(host)
@@ -226,8 +230,6 @@ class Operator {
     for (const id of others) await this.#driver.kill(id)
     await this.#wipe(host)
     this.#driver.start(laggard)
-    // A sole initial member that no running host dials cannot know that it had a cluster.
-    if (this.#initial.join() === host) await this.#running([laggard])
     this.#driver.start(host)
     await pause(this.#driver, EXPOSURE_MS)
     await this.start(others)

@@ -61,6 +61,7 @@ async function buildProgram(directory: string): Promise<void> {
 }
 
 class ProcessDriver implements Driver {
+  disablesBootstrap = false
   readonly clock: Clock = systemClock()
   /** On a busy machine, a drain with blobs takes over a minute. Simulated runs keep the strict limit. */
   readonly stepMs: number = 240_000
@@ -81,7 +82,7 @@ class ProcessDriver implements Driver {
 
   start(host: NodeId, deviation?: Deviation): void {
     if (this.#isClosed) return
-    const settings = settingsOf(this.#setup, host, deviation)
+    const settings = settingsOf(this.#setup, this, host, deviation)
     const child = this.#setup.hasServices
       ? this.#embed(host, settings)
       : this.#serve(host, settings)
@@ -178,7 +179,7 @@ class ProcessDriver implements Driver {
     assert.equal(code, 0, `quorate ${args[0]}: ${err}`)
   }
 
-  #serve(id: NodeId, { peers, joins, ...layout }: Settings): ChildProcess {
+  #serve(id: NodeId, { peers, joins, bootstrap, ...layout }: Settings): ChildProcess {
     const flags = {
       ...layout,
       id,
@@ -196,11 +197,12 @@ class ProcessDriver implements Driver {
     return startCommand(
       'serve',
       '--json',
+      ...(bootstrap ? [] : ['--no-bootstrap']),
       ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
     )
   }
 
-  #embed(id: NodeId, { peers, joins, ...layout }: Settings): ChildProcess {
+  #embed(id: NodeId, { peers, joins, bootstrap, ...layout }: Settings): ChildProcess {
     const options = {
       ...layout,
       id,
@@ -208,6 +210,7 @@ class ProcessDriver implements Driver {
       clients: this.#port(id, 'client'),
       peers: Object.fromEntries(this.#peers(joins ? [id] : peers)),
       join: joins ? this.#joinAddresses(id) : undefined,
+      kv: { bootstrap },
     }
     return fork(join(this.#directory, PROGRAM), [JSON.stringify(options)], {
       execArgv: [],

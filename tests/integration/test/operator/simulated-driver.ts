@@ -11,7 +11,6 @@ import { hashRing } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import type { HostStart, MachineFiles, SimClient, SimCluster } from '@quorate/sim'
 import { simCluster } from '@quorate/sim'
-import { NETWORK_DELAY_MS } from '../../../../packages/quorate/src/host/plan.ts'
 import { joinPlacement } from '../../../../packages/quorate/src/membership/join.ts'
 import { SilentLosses } from '../support/silent-losses.ts'
 import { AddressTables } from './address-tables.ts'
@@ -70,6 +69,7 @@ export const inSimulator: WithCluster = async (setup, work) => {
 
 class SimulatedDriver implements Driver {
   readonly clock: Clock
+  disablesBootstrap = false
   readonly #cluster: SimCluster
   readonly #client: SimClient
   readonly #setup: Setup
@@ -84,8 +84,6 @@ class SimulatedDriver implements Driver {
   /** The hosts whose disk has ever hung. */
   readonly #hung = new Set<NodeId>()
   readonly #losses: SilentLosses
-  /** The hosts that have ever vanished. That needs a network, on which `quorate serve` waits longer for dials. */
-  readonly #vanished = new Set<NodeId>()
   #clients = 0
 
   constructor(cluster: SimCluster, setup: Setup, lines: string[], losses: SilentLosses) {
@@ -98,7 +96,7 @@ class SimulatedDriver implements Driver {
   }
 
   start(host: NodeId, deviation?: Deviation): void {
-    this.#settings.set(host, settingsOf(this.#setup, host, deviation))
+    this.#settings.set(host, settingsOf(this.#setup, this, host, deviation))
     this.#states.set(host, 'starting')
     this.#cluster.start(host)
   }
@@ -106,7 +104,7 @@ class SimulatedDriver implements Driver {
   /** The program of a host. */
   async boot(host: Host, { listener }: HostStart, files: MachineFiles): Promise<void> {
     const settings = this.#settings.get(host.id) as Settings
-    const { consensus, peers, shards, replicas } = settings
+    const { consensus, peers, shards, replicas, bootstrap, joins } = settings
     const replication = {
       // Heartbeats are most of the cost of a run.
       consensus: { raft, paxos }[consensus]({ heartbeatIntervalMs: 250 }),
@@ -124,8 +122,8 @@ class SimulatedDriver implements Driver {
         ...replication,
         partitioner: hashRing({ members: [...peers], shards, replicas }),
         managed: { intervalMs: 400 },
-        bootstrap: !table.exists,
-        bootstrapDelayMs: this.#vanished.has(host.id) ? NETWORK_DELAY_MS : undefined,
+        bootstrap: bootstrap && !table.exists,
+        bootstrapFlag: { name: '--no-bootstrap', isSet: !bootstrap || joins },
       })
       kv.identity.refused.then(exit, exit)
       this.#tables.serve(host, kv, table.file)
@@ -175,7 +173,6 @@ class SimulatedDriver implements Driver {
   }
 
   vanish(host: NodeId): Promise<void> {
-    this.#vanished.add(host)
     this.#losses.vanish(host)
     return this.kill(host)
   }

@@ -2,7 +2,7 @@
 import { createRandom, silentLogger } from '../../../../packages/core/src/index.ts'
 import type { Clock, Transport } from '../../../../packages/core/src/index.ts'
 import { createHost, prometheusMetrics } from '../../../../packages/runtime/src/index.ts'
-import type { Host, PrometheusMetrics } from '../../../../packages/runtime/src/index.ts'
+import type { Host, HostOptions, PrometheusMetrics } from '../../../../packages/runtime/src/index.ts'
 import { memoryStorage } from '../../../../packages/storage-memory/src/index.ts'
 import { memoryNetwork } from '../../../../packages/transport-memory/src/index.ts'
 import { ManualClock } from '../time/manual-clock.ts'
@@ -24,6 +24,8 @@ export class ManualHosts {
   readonly wallOffsetsMs = new Map<string, number>()
   /** The accumulated drift of both clocks of each host, in whole milliseconds. */
   readonly gainsMs = new Map<string, number>()
+  /** Hosts that run with `bootstrap: false`. An entry applies at once, in place of a restart. */
+  readonly withoutBootstrap = new Set<string>()
   protected readonly ids: readonly string[]
 
   constructor(...ids: readonly string[]) {
@@ -51,11 +53,22 @@ export class ManualHosts {
     })
     const parts = { storage, transport: this.#transport(), metrics, logger: silentLogger }
     const random = createRandom(1).fork(id)
-    const host = await this.run(createHost({ id, clock: this.#clockOf(id), random, ...parts }))
+    const host = await this.run(this.createHost({ id, clock: this.#clockOf(id), random, ...parts }))
     for (const other of this.ids) if (other !== id) host.setPeer(other, `memory:${other}`)
     this.hosts.set(id, host)
     this.metrics.set(id, metrics)
     return host
+  }
+
+  /** Creates a host that follows {@link withoutBootstrap}. */
+  protected createHost(options: HostOptions): Promise<Host> {
+    const { withoutBootstrap } = this
+    return createHost({
+      ...options,
+      get bootstrap() {
+        return !withoutBootstrap.has(options.id)
+      },
+    })
   }
 
   #clockOf(id: string): Clock {

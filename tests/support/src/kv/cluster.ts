@@ -88,6 +88,8 @@ export interface TestCluster extends AsyncDisposable {
   readonly network: MemoryNetwork
   readonly hosts: ReadonlyMap<string, TestHost>
   readonly ids: readonly string[]
+  /** Hosts that run with `bootstrap: false`. An entry applies at once, in place of a restart. */
+  readonly withoutBootstrap: Set<string>
   kv(id: string): HostedKv
   /** Crashes a host and keeps its disk. */
   kill(id: string): Promise<void>
@@ -121,6 +123,7 @@ class Cluster implements TestCluster {
   readonly network = memoryNetwork()
   readonly hosts = new Map<string, TestHost>()
   readonly ids: readonly string[]
+  readonly withoutBootstrap = new Set<string>()
   readonly #options: ClusterOptions
   readonly #disks = new Map<string, MemoryDisk>()
   readonly #storages = new Map<string, HostStorage>()
@@ -195,8 +198,12 @@ class Cluster implements TestCluster {
       },
     )
     this.#storages.set(id, storage)
+    const { withoutBootstrap } = this
     const host = await createHost({
       id,
+      get bootstrap() {
+        return !withoutBootstrap.has(id)
+      },
       clock: {
         ...clock,
         now: () => monotonic(id, clock.now),

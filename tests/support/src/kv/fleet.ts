@@ -3,7 +3,6 @@ import { createRandom, noMetrics, silentLogger } from '../../../../packages/core
 import type { HostStorage } from '../../../../packages/core/src/index.ts'
 import { raft } from '../../../../packages/raft/src/index.ts'
 import { hashRing } from '../../../../packages/ring/src/index.ts'
-import { createHost } from '../../../../packages/runtime/src/index.ts'
 import type { Host } from '../../../../packages/runtime/src/index.ts'
 import { memoryDisk, memoryStorage } from '../../../../packages/storage-memory/src/index.ts'
 import type { MemoryDisk } from '../../../../packages/storage-memory/src/index.ts'
@@ -139,7 +138,7 @@ export class Fleet extends StillHosts {
     this.#diskIds.set(disk, store)
     const log = (_: unknown, message: string): void => void this.lines.push(`${id}: ${message}`)
     const host = await this.run(
-      createHost({
+      this.createHost({
         id,
         clock: this.clock,
         random: createRandom(epoch),

@@ -13,8 +13,6 @@ const ROUNDS = 14
 const HEALING_MS = 60_000
 /** Longer than the grace period of an empty replica. */
 const SLOW_OPEN_MS = 6_000
-/** As `webSockets` declares by default. */
-const REDIAL_MS = 2_000
 const SPARES: readonly string[] = ['x', 'y', 'z']
 /** A smaller group does not survive every lost disk. */
 const MEMBERS_MIN = 3
@@ -44,6 +42,8 @@ export class Schedule {
   readonly #members: Set<string>
   /** The hosts that open their replica late at their next start. */
   readonly #slow = new Set<string>()
+  /** The hosts that start with `bootstrap: false`. */
+  readonly #withoutBootstrap = new Set<string>()
   readonly #running = new Map<string, List>()
   /** The members whose `ready` has resolved on their current disk. */
   readonly #ready = new Set<string>()
@@ -71,9 +71,9 @@ export class Schedule {
       wrapTransport: (transport) =>
         Object.assign(this.#losses.wrap(transport), {
           configuredPeers: () => peers,
-          redialMs: REDIAL_MS,
         }),
       promises: isPaxos ? { leaderPerEpoch: false, epochsAgree: false } : {},
+      mayBootstrap: (id) => !this.#withoutBootstrap.has(id),
       program: (host) => this.#open(host),
     })
     try {
@@ -186,10 +186,6 @@ export class Schedule {
     if (!isSafe || this.#members.size < MEMBERS_MIN) return this.#start(id)
     this.#eraseDisk(id)
     this.#start(id)
-    // An empty majority of the initial voters that hears nobody cannot know that its group exists.
-    if (this.#initial.join() !== id) return
-    this.#mend()
-    await this.#write(3_000)
   }
 
   /** The removed hosts may be all of the initial voters. */
@@ -214,6 +210,13 @@ export class Schedule {
     id: string | undefined = this.#shuffled(this.#hosts).find((each) => !this.#members.has(each)),
   ): Promise<void> {
     if (id === undefined) return
+    if (this.#initial.length < 3 && this.#withoutBootstrap.size === 0) {
+      await this.#heal()
+      for (const member of this.#initial) {
+        this.#withoutBootstrap.add(member)
+        this.#crash(member)
+      }
+    }
     await this.#change(`add ${id}`, id, (list) => list.addMember(id, id))
     this.#members.add(id)
     this.#ready.delete(id)
