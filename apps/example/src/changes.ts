@@ -3,7 +3,7 @@ import { existsSync, promises as fs } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShardMap } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
-import { hostIds, joinHost, pathOf, record, save, startHost } from './deployment.ts'
+import { hostIds, joinHost, pathOf, nameHost, record, save, startHost } from './deployment.ts'
 import { mayUseMemory, untilAllCaughtUp } from './deployment.ts'
 import { fail, oneOf } from './options.ts'
 import { addresses, call, callAny, kill, stop } from './processes.ts'
@@ -137,9 +137,7 @@ async function startAgain(id: string): Promise<void> {
 export async function addHost(): Promise<string> {
   if (hostIds().length >= HOSTS_MAX) throw refusal(`the app runs at most ${HOSTS_MAX} hosts`)
   await placement() // rejects without a quorum, before anything has changed
-  const id = 'abcdefghijklmnopqrstuvwxyz'[record.hostsNamed] ?? `h${record.hostsNamed + 1}`
-  record.hostsNamed++
-  record.hosts[id] = record.choice.storage
+  const id = nameHost()
   await withHost(id, () => save().then(() => startHost(id)))
   await joinHost(id)
   return id

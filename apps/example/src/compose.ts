@@ -31,10 +31,9 @@ export async function compose(setup: Setup) {
     members, // the first hosts; cluster.admin.join adds more
     consensus: switchable(raft(), paxos()),
     replicas: 3,
-    bootstrapQuorum: 'all', // empty hosts never start a second cluster
     replaceAfterMs: 8000, // then a lost host's replicas are rebuilt
   })
   const links = hostStore(cluster, linkStore(partitioner))
-  const ops = operate({ cluster, stores: [links], metrics, logUnhandledRejections: true })
+  const ops = operate({ cluster, logUnhandledRejections: true })
   return { host, transport, cluster, links, ops }
 }

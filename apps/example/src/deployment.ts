@@ -25,6 +25,14 @@ const usesMemory = (): boolean => Object.values(record.hosts).includes('memory')
 /** Also true from the beginning of a swap to memory. */
 export const mayUseMemory = (): boolean => usesMemory() || record.choice.storage === 'memory'
 
+/** Records a host with a name that has not been used, and returns that name. */
+export function nameHost(): string {
+  const id = 'abcdefghijklmnopqrstuvwxyz'[record.hostsNamed] ?? `h${record.hostsNamed + 1}`
+  record.hostsNamed++
+  record.hosts[id] = record.choice.storage
+  return id
+}
+
 export function startHost(id: string): Promise<void> {
   return start({
     id,
@@ -85,6 +93,8 @@ async function rejoin(): Promise<void> {
 
 /** Replaces the cluster. The links stay in the record until the new hosts have all of them. */
 async function createFrom(links: Link[]): Promise<void> {
+  // A cluster of fewer initial members would need a restart before it grows.
+  while (hostIds().length < 3) nameHost()
   record.members = hostIds()
   record.ranges = ranges
   for (const id of hostIds()) record.hosts[id] = record.choice.storage

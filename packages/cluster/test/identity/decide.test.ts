@@ -44,7 +44,7 @@ function member(host: string, fields: Partial<HostRecord> = {}, options = layout
 }
 
 function decide(own: Hello, facts: Partial<StartFacts> = {}) {
-  const flags = { rejoin: false, mayBootstrap: true, hasWaited: false, mayLackMap: false }
+  const flags = { rejoin: false, mayBootstrap: true, mayLackMap: false }
   return decideStart({ own, peers: [], legacy: [], ...flags, ...facts })
 }
 
@@ -59,34 +59,27 @@ const STATES: Record<KvDiskState, Hello> = {
 }
 const earlier = { disks: [known('a0')] }
 const elsewhere = { cluster: ['x1'], ...earlier }
-const waited = { hasWaited: true }
 const single = layout('abc', 1)
 
 // Columns: the actions of an empty disk (default, bootstrap disabled, rejoin), then the other states that refuse to start.
 const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
-  ['no peer', waited, 'wait wait rejoin'],
+  ['no peer', {}, 'wait wait rejoin'],
   ['all members empty', { peers: [empty('b'), empty('c')] }, 'bootstrap wait rejoin'],
   [
     'all empty, one saw an earlier disk',
     { peers: [empty('b', earlier), empty('c')] },
     'bootstrap wait rejoin',
   ],
-  ['a majority empty, early', { peers: [empty('b')] }, 'wait wait rejoin'],
-  ['a majority empty', { peers: [empty('b')], ...waited }, 'bootstrap wait rejoin'],
+  ['a majority empty', { peers: [empty('b')]  }, 'wait wait rejoin'],
   [
-    'a majority empty, disk not recorded',
-    { peers: [empty('b', { disks: [] })], ...waited },
+    'all empty, but one has not recorded this disk',
+    { peers: [empty('b', { disks: [] }), empty('c')] },
     'wait wait rejoin',
   ],
-  [
-    'a majority empty, earlier disk seen',
-    { peers: [empty('b', earlier)], ...waited },
-    'wait wait rejoin',
-  ],
-  ['an empty non-member', { peers: [empty('d')], ...waited }, 'wait wait rejoin'],
+  ['an empty non-member', { peers: [empty('d')] }, 'wait wait rejoin'],
   [
     'an empty peer that rejoins',
-    { peers: [empty('b', { state: 'joining' })], ...waited },
+    { peers: [empty('b', { state: 'joining' }), empty('c')] },
     'wait wait rejoin',
   ],
   [
@@ -94,21 +87,7 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
     { peers: [member('b', { cluster: ['a1', 'b1'] })] },
     'bootstrap bootstrap rejoin',
   ],
-  [
-    'one of two members saw no earlier disk',
-    { peers: [member('b')], ...waited },
-    'wait wait rejoin',
-  ],
-  [
-    'both members saw no earlier disk',
-    { peers: [member('b'), member('c')] },
-    'bootstrap bootstrap rejoin',
-  ],
-  [
-    'a member has not recorded this disk',
-    { peers: [member('b'), member('c', { disks: [] })] },
-    'wait wait rejoin',
-  ],
+  ['members that did not count this disk', { peers: [member('b'), member('c')] }, 'rejoin rejoin rejoin'],
   [
     'a member saw an earlier disk',
     { peers: [member('b', earlier), member('c')] },
@@ -137,7 +116,7 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
   ['a member with other replicas', { peers: [member('b', {}, single)] }, 'refuse refuse refuse'],
   [
     'an empty minority with other replicas',
-    { peers: [empty('b', {}, single)], ...waited },
+    { peers: [empty('b', {}, single)] },
     'wait wait rejoin',
   ],
   [
@@ -148,7 +127,7 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
   ['a 0.1.0 peer with data', { legacy: [{ host: 'b', hasData: true }] }, 'rejoin rejoin rejoin'],
   [
     'an empty 0.1.0 peer',
-    { legacy: [{ host: 'b', hasData: false }], ...waited },
+    { peers: [empty('c')], legacy: [{ host: 'b', hasData: false }] },
     'bootstrap wait rejoin',
   ],
   ['a call from an unknown host', { claimedBy: { host: 'x', cluster: 'x1' } }, 'wait wait rejoin'],
@@ -186,9 +165,9 @@ test.each<[string, Hello, Partial<StartFacts>, string]>([
   ['the only member without bootstrap', empty('a', {}, alone), { mayBootstrap: false }, 'wait'],
   ['the only member that is claimed', empty('a', {}, alone), { claimedBy: { host: 'b' } }, 'wait'],
   [
-    'an empty majority that is claimed',
+    'empty members that are claimed',
     empty('a'),
-    { peers: [empty('b')], claimedBy: { host: 'd' }, ...waited },
+    { peers: [empty('b'), empty('c')], claimedBy: { host: 'd' } },
     'wait',
   ],
   ['a non-member without peers', empty('d'), {}, 'wait'],

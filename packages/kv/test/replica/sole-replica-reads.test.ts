@@ -84,6 +84,7 @@ test('gets see the writes of a host that is being added, and then need its vote'
   await fleet.start('ab')
   const [a, b] = [fleet.kv('a'), fleet.kv('b')]
   await fleet.run(a.put('k', 'first'))
+  fleet.withoutBootstrap.add('a')
   const joined = a.admin.join('b')
   for (let round = 0, roundsWithTwo = 0; roundsWithTwo < 5; round++) {
     expect(round).toBeLessThan(500)

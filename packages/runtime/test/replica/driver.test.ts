@@ -528,7 +528,7 @@ describe('a change of membership', () => {
       core.state = { ...core.state, membership: membershipOf(target) }
       return { completed: [{ id }] }
     })
-    const targets = [{ voters: ['a'] }, { voters: ['a', 'c'] }]
+    const targets = [{ voters: ['a'] }, { voters: ['a', 'b'] }]
     const results = await Promise.all(targets.map((target) => replica.changeMembership(target)))
     expect(results).toMatchObject(targets)
   })

@@ -1,10 +1,12 @@
 // The same options are right at a first start, at a restart and on an empty disk (ADR 103).
+import { createRandom } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSockets } from '@quorate/transport-ws'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 
@@ -32,7 +34,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     await world.start(['a'])
     const barrier = world.counters['a']!.replica.readBarrier('quorum')
     await expect(world.run(world.hosts['a']!.ready({ timeoutMs: 100 }))).rejects.toThrow(
-      'waiting for b, c',
+      'waiting for initial members b, c',
     )
     expect(world.hosts['a']!.stores('g')).toBe(false)
     await world.start(['b', 'c'])
@@ -41,21 +43,33 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(await add('c')).toBe(1)
   })
 
-  test('two hosts of three create a group, and the late third votes at once', async () => {
+  test('two hosts of three wait for the third, however long it takes', async () => {
     await world.start(['a', 'b'])
-    await add('a')
+    await world.clock.advance(60_000)
+    await expect(add('a')).rejects.toThrow('waiting for initial members c')
     await world.start(['c'])
-    world.silent.add(await world.leader())
-    expect(await add('c')).toBe(2)
-    expect(world.counters['c']!.replica.consensus().membership.version).toBe(1)
+    expect(await add('c')).toBe(1)
+  })
+
+  test('a sole voter waits for its initial learner', async () => {
+    const stateMachine = listMachine()
+    const members = { voters: ['a'], learners: ['b'] }
+    await world.run((await world.host('a')).createReplica({ group: 'g', consensus, stateMachine, members }))
+    await world.clock.advance(10_000)
+    expect(pending('a')?.message).toContain('waiting for initial members b')
+    await world.host('b')
+    await ready('a')
   })
 
   test.each(['a', 'b'])(
-    'a first start while initial member %s is down needs isNew',
+    'a host that restarts before it opens the group needs isNew while member %s is down',
     async (down) => {
+      await world.host('c')
       await world.start(['a', 'b'])
       await add('a')
-      await world.stop([down])
+      await world.stop([down, 'c'])
+      world.wipe(['c'])
+      world.options = { random: createRandom(2) }
       await world.start(['c'])
       await expect(add('c')).rejects.toThrow('isNew: true')
       await world.stop(['c'])
@@ -65,18 +79,6 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       expect(await add('c')).toBe(2)
     },
   )
-
-  test('two hosts of three create a group although one restarts during the first election', async () => {
-    await world.start(['a'])
-    await world.clock.advance(1_500)
-    await world.start(['b'])
-    await world.clock.advance(300)
-    await world.stop(['a'])
-    // The first host has stored its decision, and no longer knows whom it counted.
-    const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
-    await world.run(replicate(await world.host('a'), options))
-    expect(await add('b')).toBe(1)
-  })
 
   test('only a disk that may be a replacement asks transports to accept a new storage ID', async () => {
     const network = memoryNetwork({ clock: world.clock })
@@ -101,11 +103,16 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(replacement.rejoin).toBe(true)
   })
 
-  test('a connected host that never responds only delays the first start', async () => {
+  test('a connected host that never responds only delays the first start, unless it is a voter', async () => {
     world.silent.add('c')
-    await world.start(VOTERS)
-    await world.clock.advance(3_000)
-    expect(pending('a')?.message).toContain('waiting for c')
+    await world.host('c')
+    await world.start(['a', 'b'])
+    await world.clock.advance(10_000)
+    expect(pending('a')?.message).toContain('waiting for initial members c')
+    for (const id of ['a', 'b']) {
+      const options = { group: 'pair', consensus, voters: ['a', 'b'], ...counter }
+      world.counters[id] = await world.run(replicate(world.hosts[id]!, options))
+    }
     expect(await add('a')).toBe(1)
   })
 
@@ -118,12 +125,13 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(await add('c')).toBe(2)
   })
 
-  test('a restart between the decision and the first write does not block two hosts of three', async () => {
+  test('a restart between the decision and the first write does not block the group', async () => {
     const startOnSameDisk = (epoch: number): Promise<void> => {
       const identity = () => ({ store: 'disk-b', epoch })
       world.options = { storage: Object.assign(memoryStorage(), { identity }) }
       return world.start(['b'])
     }
+    await world.host('c')
     await world.start(['a'])
     await startOnSameDisk(1)
     await world.until(() => pending('a') === undefined && pending('b') === undefined)
@@ -146,7 +154,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await world.start(['b'])
       await world.clock.advance(6_000)
       expect(pending('b')?.state).toBe(writes > 0 ? 'joining' : 'waiting')
-      expect(pending('b')?.message).toContain('start the other voters')
+      expect(pending('b')?.message).toContain(writes > 0 ? 'start the other voters' : 'initial members a')
       await world.start(['a'])
       expect(await add('b')).toBe(writes + 2)
     },
@@ -162,7 +170,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     await world.until(() => pending('b')?.state === 'joining')
   })
 
-  test.each([{ bootstrap: false }, { bootstrapQuorum: 'all' }, { rejoin: true }] as const)(
+  test.each([{ bootstrap: false }, {}, { rejoin: true }] as const)(
     'an empty majority with %o does not create the group',
     async (options) => {
       world.options = options
@@ -327,51 +335,6 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(await add('b')).toBe(3)
   })
 
-  test('a wiped sole initial voter waits for its configured peers, and joins its grown group', async () => {
-    const network = memoryNetwork({ clock: world.clock })
-    const start = (id: string): Promise<void> => {
-      const transport = Object.assign(network.transport(), { configuredPeers: () => VOTERS })
-      if (id === 'a') for (const peer of ['b', 'c']) transport.setPeer(peer, undefined)
-      world.options = { transport }
-      return world.start([id], ['a'])
-    }
-    await start('a')
-    expect(await add('a')).toBe(1)
-    for (const id of ['b', 'c']) {
-      await start(id)
-      await world.run(world.counters['a']!.addMember(id, `memory:${id}`))
-    }
-    await world.stop(['a'])
-    world.wipe(['a'])
-    await start('a')
-    await world.clock.advance(1_000)
-    expect(pending('a')?.message).toContain('waiting for b, c')
-    for (const id of ['b', 'c']) world.hosts['a']!.setPeer(id, `memory:${id}`)
-    await ready('a')
-    expect([await add('a'), await add('b')]).toEqual([2, 3])
-  })
-
-  test('a sole voter waits to be dialed only once, and only on an empty disk', async () => {
-    const start = (): Promise<void> => {
-      const transport = memoryNetwork({ clock: world.clock }).transport()
-      world.options = { transport: Object.assign(transport, { redialMs: 3_000 }) }
-      return world.start(['a'], ['a'])
-    }
-    const isWaiting = async (group: string): Promise<boolean> => {
-      await world.run(replicate(world.hosts['a']!, { group, consensus, voters: ['a'], ...counter }))
-      return pending('a') !== undefined
-    }
-    await start()
-    const first = world.counters['a']!.add(1)
-    await world.clock.advance(2_700)
-    expect(pending('a')?.message).toContain('its former peers')
-    expect(await world.run(first)).toBe(1)
-    expect(await isWaiting('later')).toBe(false)
-    await world.stop(['a'])
-    await start()
-    expect(await isWaiting('after-restart')).toBe(false)
-  })
-
   test('a former member that keeps a dropped group from being created is named', async () => {
     await world.start(VOTERS)
     await world.run(world.counters['b']!.removeMember('a'))
@@ -429,12 +392,12 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
   })
 })
 
-test('an empty majority waits for a voter that does not list it as a peer', async () => {
+test('empty voters wait for a voter that does not list them as a peer', async () => {
   const start = async (id: string, voters: readonly string[]) => {
     const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
-    const host = await createHost({ id, storage: memoryStorage(), transport })
+    const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: id !== 'a' })
     onTestFinished(() => host.close())
-    const group = await replicate(host, { group: 'g', consensus: raft(), voters, ...counter })
+    const group = await replicate(host, { group: 'g', consensus: raft(), voters, isNew: id === 'a', ...counter })
     return { host, group, address: `ws://127.0.0.1:${transport.port}` }
   }
   const a = await start('a', ['a'])
@@ -479,34 +442,15 @@ test('a replaced disk is refused over WebSockets, and a storage without an ID is
     .toMatch(/its disk was replaced.*on its peers/)
 }, 30_000)
 
-test('a wiped sole initial voter asks the hosts of its memory network', async () => {
-  const network = memoryNetwork()
-  const start = async (id: string, voters?: readonly string[]) => {
-    const host = await createHost({ id, storage: memoryStorage(), transport: network.transport() })
-    onTestFinished(() => host.close())
-    const group = await replicate(host, { group: 'g', consensus: raft(), voters, ...counter })
-    return { host, group }
-  }
-  const first = await start('a', ['a'])
-  await first.group.add(1)
-  for (const id of ['b', 'c']) {
-    await start(id)
-    await first.group.addMember(id, `memory:${id}`)
-  }
-  await first.host.close()
-  const wiped = await start('a', ['a'])
-  expect(await wiped.group.add(1)).toBe(2)
-}, 30_000)
-
-test('a wiped sole initial voter without peers stops when a member dials it', async () => {
-  const start = async (id: string, voters?: readonly string[]) => {
+test('a wiped sole initial voter that may bootstrap again stops when a member dials it', async () => {
+  const start = async (id: string, voters?: readonly string[], isNew = false) => {
     const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
-    const host = await createHost({ id, storage: memoryStorage(), transport })
+    const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: !isNew })
     onTestFinished(() => host.close())
-    const group = await replicate(host, { group: 'g', consensus: raft(), voters, ...counter })
+    const group = await replicate(host, { group: 'g', consensus: raft(), voters, isNew, ...counter })
     return { host, group, address: `ws://127.0.0.1:${transport.port}` }
   }
-  const [a, b] = [await start('a', ['a']), await start('b')]
+  const [a, b] = [await start('a', ['a'], true), await start('b')]
   b.host.setPeer('a', a.address)
   await a.group.addMember('b', b.address)
   await b.group.add(1)

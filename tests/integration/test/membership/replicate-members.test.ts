@@ -25,6 +25,9 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     const world = new ManualHosts(consensus)
     await world.start(['a', 'b'], ['a'])
     await world.run(world.counters['a']!.add(1))
+    await world.stop(['a'])
+    world.options = { bootstrap: false }
+    await world.start(['a'], ['a'])
     await world.run(world.counters['a']!.addMember('b', 'at:b'))
     await world.run(world.counters['a']!.replica.takeSnapshot())
     await world.stop(['a', 'b'])
@@ -223,10 +226,10 @@ test.each([raft(), paxos()])(
   async (consensus) => {
     async function open(id: string, peers: Record<string, string>) {
       const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers })
-      const host = await createHost({ id, storage: memoryStorage(), transport })
+      const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: false })
       onTestFinished(() => host.close({ signal: AbortSignal.abort() }))
       const voters = id === 'b' ? ['b'] : undefined
-      const group = await replicate(host, { group: 'g', consensus, voters, ...counter })
+      const group = await replicate(host, { group: 'g', consensus, voters, isNew: id === 'b', ...counter })
       const setPeer = vi.spyOn(transport, 'setPeer')
       return { host, group, setPeer, url: `ws://127.0.0.1:${transport.port}` }
     }
@@ -249,8 +252,8 @@ test.each([raft(), paxos()])(
 
 test('over WebSockets, a missing or invalid address and the removal of the last voter are refused', async () => {
   const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers: {} })
-  await using host = await createHost({ id: 'a', storage: memoryStorage(), transport })
-  const group = await replicate(host, { group: 'g', consensus: raft(), voters: ['a'], ...counter })
+  await using host = await createHost({ id: 'a', storage: memoryStorage(), transport, bootstrap: false })
+  const group = await replicate(host, { group: 'g', consensus: raft(), voters: ['a'], isNew: true, ...counter })
   await group.add(1)
   await expect(
     group.replica.changeMembership({ voters: ['a', 'b'] }, { timeoutMs: 100 }),

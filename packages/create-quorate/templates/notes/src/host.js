@@ -10,11 +10,8 @@ const opening = openStore({
   id: ID,
   data: DATA,
   shards: 'auto',
-  strictHelpers: true,
   peers: peers || undefined,
   secret: SECRET,
-  // The first start waits for every host, so that hosts without their disks never create a second store.
-  kv: { bootstrapQuorum: 'all' },
 })
 const serving = serve()
 serving.catch(fail)

@@ -5,9 +5,6 @@ export const seats = defineStore({
   name: 'seats',
   // To change the shape of a record, raise the version and add `migrations: { 2(seat) { … } }`.
   version: 1,
-  // A migration sees each record as it was stored, and stops the deployment if it throws for any.
-  migrationDefaults: 'after',
-  migrationFailuresMax: 0,
   perKey: { guest: '', isBooked: false },
   commands: {
     hold(seat, guest: string, holdMs: number = 30_000) {

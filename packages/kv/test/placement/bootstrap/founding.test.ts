@@ -76,6 +76,7 @@ test('a new host whose options name it for a shard joins the group that is moved
   })
   const { admin } = cluster.kv('a')
   await cluster.kv('a').put('k', 'kept')
+  cluster.withoutBootstrap.add('a')
   await admin.join('d')
   await admin.move(0, 'a', 'd')
   const { kv } = await cluster.start('d', { partitioner: placedOn('d') })

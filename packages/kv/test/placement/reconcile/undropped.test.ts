@@ -83,6 +83,7 @@ test('a shard keeps its keys if it returns to the leader of the map before its o
   } as const
   const a = await still.store('a', options)
   await still.store('b', options)
+  still.withoutBootstrap.add('a')
   await still.run(a.admin.join('b'))
   await still.run(a.put('k', 'v'))
   await pass(still.clock, 2_000, 100)

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
+import { isOneOfFew } from '@quorate/runtime/internal'
 import type { ClusterOptions } from '../../config/host-options.ts'
 import { isUsed } from '../../host/storage-pairing.ts'
 import { namesToSetAside } from '../../host/storage-swap.ts'
@@ -353,6 +354,7 @@ export class DemoCluster {
       ...(options.storeOrigins ? [`--store-origins=${options.storeOrigins.join(',')}`] : []),
       ...(this.#launched.hasServices ? SERVICES.map((name) => `--${name}`) : []),
       ...(this.#launched.swapped?.[id] ? ['--rejoin'] : []),
+      ...(this.#isOutgrown(id) ? ['--no-bootstrap'] : []),
     ]
     const prepare = (id: string): Partial<ClusterOptions> => this.#prepare(id)
     const shards = this.shardsOf(file)
@@ -368,6 +370,13 @@ export class DemoCluster {
       this.processes.add(host).catch((error: unknown) => report((error as Error).message)),
     )
     await Promise.all(joining)
+  }
+
+  /** A cluster in memory is created anew at each start of the demo, and its hosts restart with `--rejoin`. */
+  #isOutgrown(id: string): boolean {
+    const { initial, added } = this.#launched
+    const isDurable = placeOf(this.#launched, id).storage !== 'memory'
+    return isDurable && added.length > 0 && isOneOfFew(id, initial)
   }
 
   #prepare(id: string): Partial<ClusterOptions> {
