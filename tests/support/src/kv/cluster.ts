@@ -11,6 +11,7 @@ import {
   ByteWriter,
   QuorateError,
   createRandom,
+  encodeUtf8,
   noMetrics,
   silentLogger,
   systemClock,
@@ -34,6 +35,7 @@ import { decodeAdmin } from '../../../../packages/kv/src/protocol/admin.ts'
 import type { AdminRequest } from '../../../../packages/kv/src/protocol/admin.ts'
 import {
   errorReply,
+  okReply,
   readRequest,
   writeReply,
   writeRequest,
@@ -248,7 +250,7 @@ class Cluster implements TestCluster {
           return (...[service, handler]: Parameters<Host['serve']>) =>
             target.serve(service, async (request, from) => {
               const read = isFirstRelease?.(id) === true ? asFirstRelease(request) : request
-              if (read === undefined) return unreadable()
+              if (read === undefined) return responseToNewer(request)
               const answer = await handler(read, from)
               onDone?.(id, request)
               return answer
@@ -352,8 +354,13 @@ function isNewerRequest(request: AdminRequest): boolean {
   return request.op === 'features' || isUserRequest(request)
 }
 
-function unreadable(): Uint8Array {
-  const writer = new ByteWriter(64)
-  writeReply(writer, errorReply(1, new QuorateError('MALFORMED', 'it cannot be read')))
+/** The host has no features. It reports a supported version, because its peers would otherwise ignore it. */
+function responseToNewer(bytes: Uint8Array): Uint8Array {
+  const [request, writer] = [readRequest(bytes.subarray(4)), new ByteWriter(64)]
+  const reply =
+    request.kind === 'admin' && decodeAdmin(request.payload).op === 'features'
+      ? okReply(1, encodeUtf8('["version=0.8.0"]'))
+      : errorReply(1, new QuorateError('MALFORMED', 'it cannot be read'))
+  writeReply(writer, reply)
   return writer.finish()
 }
