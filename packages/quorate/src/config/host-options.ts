@@ -44,7 +44,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly demoGate?: string
   readonly rejoin?: true
   readonly bootstrap?: boolean
-  readonly bootstrapQuorum?: 'majority' | 'all'
+  readonly bootstrapQuorum?: string
   readonly clientAuth?: ClientAuth
   readonly connectionsPerAddress?: number
   readonly lock?: boolean

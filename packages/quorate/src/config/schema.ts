@@ -13,7 +13,8 @@ const NAMED: Readonly<Partial<Record<string, readonly string[]>>> = {
 
 /** The schema of a file with these settings. */
 export function configSchema(settings: readonly Setting[]): Schema {
-  const properties = settings.map((setting) => [
+  const shown = settings.filter(({ option }) => !option.hidden)
+  const properties = shown.map((setting) => [
     setting.name,
     {
       description: setting.description,

@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { recordedAlgorithms, storedLayouts } from '@quorate/cluster/internal'
 import { compareIds, isQuorateError, QuorateError } from '@quorate/core'
+import { isOneOfFew, startRefusal } from '@quorate/runtime/internal'
 import type { HostStorage } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { readHostRecord } from '@quorate/runtime'
@@ -101,6 +102,7 @@ function isDurable(options: StartOptions, table: HostFile): boolean {
 function fromTable(options: StartOptions, table: HostFile): Found {
   const { wording = PROGRAM_WORDING, peers = { [idOf(options)]: '' } } = options
   checkPeers(options, table)
+  checkNotOutgrown(options, table)
   const plan = { ...table.plan, replicas: replicasOf(options, table) }
   const { shards, ...others } = expectedOf(options)
   const mayBeResharded = plan.shards !== 'auto' && presentHosts(table.hosts).length > 1
@@ -201,6 +203,22 @@ async function fromCluster(
   }
 }
 
+/** Whether the options alone keep this host from creating a cluster on an empty disk. */
+export function bootstrapFlagOf(options: StartOptions): { name: string; isSet: boolean } {
+  const { wording = PROGRAM_WORDING, isInitialMember = false, isOfDemo = false, kv, host } = options
+  const onlyJoins = (options.join ?? options.askToJoin) !== undefined && !isInitialMember
+  const isSet = kv?.bootstrap === false || host?.bootstrap === false || onlyJoins || isOfDemo
+  return { name: wording.noBootstrap, isSet }
+}
+
+/** The store refuses this too, but only after its storage has opened and counted the start. */
+function checkNotOutgrown(options: StartOptions, { plan, hosts }: HostFile): void {
+  const { name: flag, isSet } = bootstrapFlagOf(options)
+  const later = hosts.find(({ id }) => !plan.members.includes(id))
+  if (later !== undefined && !isSet && isOneOfFew(idOf(options), plan.members))
+    throw startRefusal({ name: 'the cluster', flag }, idOf(options), later.id)
+}
+
 async function askAsProgram(
   options: StartOptions,
   request: JoinRequest,
@@ -226,7 +244,7 @@ async function askAsProgram(
     const message = (cause as Error).message
       .replace('--rejoin', 'rejoin: true')
       .replace('--token-file', 'joinToken')
-      .replaceAll('--', '')
+      .replaceAll(/--(?!no-bootstrap)/g, '')
     const code = exitOf(cause) === 'unavailable' ? 'UNAVAILABLE' : 'INVALID_OPTIONS'
     throw new QuorateError(code, message, { cause })
   }

@@ -47,6 +47,7 @@ import { planTopics } from './topics.ts'
 import { recordUnreplicated } from './unreplicated.ts'
 
 const JOIN_TIMEOUT_MS = 60_000
+const GROWTH_CHECK_MS = 2_000
 const REMOVED = { code: 'REMOVED', message: 'this host has left the cluster: stop it' } as const
 
 /** A running host, which `storeOf` can close. */
@@ -196,6 +197,7 @@ async function openDirectory(
     route,
     hasTopics: host.replica(CATALOG_GROUP) !== undefined,
     areTopicsMigrated: async () => areTopicsMigrated(await kv.admin.placement()),
+    checkGrowth: (id) => (kv.identity as HostIdentity).checkGrowth(id, GROWTH_CHECK_MS),
     placed: () => placedHosts(kv.admin),
   })
   open.push(

@@ -40,6 +40,8 @@ export interface StartOptions extends StoreOptions {
   readonly isVolatile?: boolean | undefined
   /** Whether a supervisor deletes the files of topics and blobs before each start, so that they end with a volatile storage. */
   readonly hasScratchFiles?: boolean | undefined
+  /** Whether the demo runs this host, and disables its bootstrap at every start after the cluster has grown. */
+  readonly isOfDemo?: boolean | undefined
   /** Sends the request to join. Default: over HTTP to the addresses in `join`, if that is set. */
   readonly askToJoin?:
     | ((request: JoinRequest, tls?: Certificates) => Promise<JoinAnswer>)

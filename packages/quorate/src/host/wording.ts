@@ -9,6 +9,8 @@ export interface Wording {
   readonly mismatchCodes: Readonly<Partial<Record<string, ErrorCode>>>
   /** The options that enable TLS. */
   readonly tls: string
+  /** The option that disables the bootstrap. */
+  readonly noBootstrap: string
   /** The option for the Redis password. */
   readonly redisPassword: string
   /** The option that lists the stores of the end-user port. */
@@ -22,6 +24,7 @@ export const PROGRAM_WORDING: Wording = {
   option: (name, value) => (value === undefined ? name : `${name}: ${value}`),
   mismatchCodes: {},
   tls: 'tls',
+  noBootstrap: 'kv: { bootstrap: false } in openStore',
   redisPassword: 'redis.password',
   endUserStores: 'endUsers.stores',
   otherClientPort: 'another client port',
@@ -36,6 +39,7 @@ export const FLAG_WORDING: Wording = {
   },
   mismatchCodes: { cluster: 'CLUSTER_MISMATCH', consensus: 'STORAGE_ALGORITHM_MISMATCH' },
   tls: 'tls-cert, tls-key and tls-ca',
+  noBootstrap: '--no-bootstrap',
   redisPassword: 'redis-password-file',
   endUserStores: '--end-users-stores',
   otherClientPort: 'another one with --client-port',

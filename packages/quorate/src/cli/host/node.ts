@@ -116,15 +116,11 @@ export function withHost(command: Command): Command {
       'the name or address that peers and clients connect to (default: --bind)',
     )
     .option('--rejoin', 'this host has lost its data: do not vote until a leader has readmitted it')
-    .option('--no-bootstrap', 'never create a new cluster on an empty disk')
-    .addOption(
-      new Option(
-        '--bootstrap-quorum <members>',
-        'how many initial members must be connected and empty to create the cluster; all is safer',
-      )
-        .choices(['majority', 'all'])
-        .default('majority'),
+    .option(
+      '--no-bootstrap',
+      'never create a cluster on an empty disk; one or two initial members need it before their cluster grows',
     )
+    .addOption(new Option('--bootstrap-quorum <members>').hideHelp())
     .option(
       '--zone <name>',
       "this host's failure domain; replicas are spread across zones (default: the previous zone, initially none)",
