@@ -104,6 +104,7 @@ export function paxos(options: PaxosOptions = {}): ConsensusFactory<PaxosMessage
 }
 
 function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {
+  const { quorums } = options
   return {
     name: 'paxos',
     wireVersion: WIRE_VERSION,
@@ -113,8 +114,9 @@ function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {
     hasOrderedEpochs: true,
     electionTimeoutMs: options.electionTimeoutMs,
     commitQuorum: (voters) => acceptQuorum(voters, options),
+    quorumOptions: quorums && `quorums: { prepare: ${quorums.prepare}, accept: ${quorums.accept} }`,
     create: (init) => new PaxosCore(recover(init, options)),
     // Recovery leaves one voter, and judges by majorities what may be lost.
-    recovery: options.quorums === undefined ? recovery : undefined,
+    recovery: quorums === undefined ? recovery : undefined,
   }
 }

@@ -99,6 +99,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<RaftMessage> {
     hasOrderedEpochs: true,
     electionTimeoutMs: options.electionTimeoutMs,
     commitQuorum: (voters) => commitQuorum(voters, options),
+    quorumOptions: options.commitSlack > 0 ? `commitSlack: ${options.commitSlack}` : undefined,
     create: (init) => new RaftCore(recover(init, options)),
     recovery,
   }

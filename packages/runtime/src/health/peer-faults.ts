@@ -39,7 +39,7 @@ interface Outage {
 export class PeerFaults {
   readonly #context: Context
   readonly #outages = new Map<NodeId, Outage>()
-  /** For each open group, the peers whose last message came from another algorithm. */
+  /** For each open group, the peers whose last message came from another algorithm, or whose quorum options differ. */
   readonly #ofGroups = new Map<GroupId, Map<NodeId, string>>()
   readonly #watchesAll: boolean
   #isClosed = false
@@ -86,9 +86,13 @@ export class PeerFaults {
   }
 
   onOtherAlgorithm(group: GroupId, peer: NodeId, { name, wireVersion }: ConsensusFactory): void {
+    const reason = `host ${peer} runs group "${group}" with another algorithm than ${name} (wire version ${wireVersion}): use the same consensus on every host`
+    this.onOtherOptions(group, peer, reason)
+  }
+
+  onOtherOptions(group: GroupId, peer: NodeId, reason: string): void {
     const peers = this.#ofGroups.get(group) ?? new Map<NodeId, string>()
     if (peers.has(peer)) return
-    const reason = `host ${peer} runs group "${group}" with another algorithm than ${name} (wire version ${wireVersion}): use the same consensus on every host`
     // The same mistake usually affects every group.
     const isFirst = ![...this.#ofGroups.values()].some((each) => each.has(peer))
     this.#ofGroups.set(group, peers.set(peer, reason))

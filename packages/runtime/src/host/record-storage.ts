@@ -43,8 +43,15 @@ export function writeHostRecord(
 /** The group that stores the disks of peers. It says nothing about this host's own past, so a disk with only it is empty. */
 export const DISKS_GROUP: GroupId = groupOf(PEER_DISKS)
 
+/** The name of the record in `history/history-record.ts`. */
+export const GROUP_HISTORIES = 'quorate-histories'
+
 /** Programs never asked for these groups, so `Host.stored` omits them. */
-export const UNLISTED_GROUPS: readonly GroupId[] = [groupOf(MEMBER_HISTORY), DISKS_GROUP]
+export const UNLISTED_GROUPS: readonly GroupId[] = [
+  groupOf(MEMBER_HISTORY),
+  groupOf(GROUP_HISTORIES),
+  DISKS_GROUP,
+]
 
 /** The record of the disks of peers. Unlike {@link HostRecords}, it starts no periodic probes of the disk. */
 export function disksRecord(storage: HostStorage): Pick<GuardHandle, 'read' | 'write'> {

@@ -15,6 +15,8 @@ import {
   rejectUnknownOptions,
   shownAddress,
 } from '@quorate/core/internal'
+import { conflictingSpans } from '../history/commit-history.ts'
+import type { Span } from '../history/commit-history.ts'
 import { lacksService } from '../rpc/calls.ts'
 import { isTransient, retry } from '../time/retry.ts'
 import { ignore, timeoutOf, within } from '../time/waiting.ts'
@@ -37,6 +39,13 @@ interface Change {
   readonly timeoutMs: number
 }
 
+/** What identifies a group apart from its name. */
+interface Past {
+  /** See `MemberHistory.of`. */
+  readonly hosts: readonly NodeId[]
+  readonly spans: readonly Span[]
+}
+
 /** To a host that is about to be added. */
 interface Check {
   readonly type: 'check'
@@ -46,6 +55,8 @@ interface Check {
   readonly version?: number
   /** The group's `requiredAlgorithms`. Release 0.5.0 ignores them. */
   readonly algorithms?: readonly string[] | undefined
+  /** Release 0.8.0 omits it. */
+  readonly past?: Past
 }
 
 /** To another member, since a host cannot dial itself. */
@@ -63,8 +74,10 @@ type MembershipReport = Membership & { readonly isJoining?: boolean | undefined 
 export class MemberChanges {
   readonly #context: AddressContext
   readonly #book: AddressBook
+  readonly #pastOf: (group: GroupId) => Past
 
-  constructor(context: AddressContext, book: AddressBook) {
+  constructor(context: AddressContext, book: AddressBook, pastOf: (group: GroupId) => Past) {
+    this.#pastOf = pastOf
     this.#context = context
     this.#book = book
     context.calls.serve(SERVICE, async (bytes) => {
@@ -165,7 +178,8 @@ export class MemberChanges {
     const { group } = replica
     const [members, algorithms] = [membersOf(membership), requiredAlgorithms(replica)]
     const { version } = membership
-    await this.#ask(id, { type: 'check', group, members, version, algorithms }, left())
+    const past = this.#pastOf(group)
+    await this.#ask(id, { type: 'check', group, members, version, algorithms, past }, left())
   }
 
   /** Stores the address that `setPeer` was given for a host, if there is one, here and on the members that respond. */
@@ -300,7 +314,8 @@ export class MemberChanges {
     }
     // A group has one first membership. Its leader has sent no entries to a host outside that membership.
     const isFirst = request.version === 1 && membership.version === 1
-    if (isFirst && lastIndex > 0 && !request.members.includes(id) && isMember(membership, id)) {
+    const isOutside = isFirst && !request.members.includes(id) && isMember(membership, id)
+    if (lastIndex > 0 && (isOutside || this.#hasOtherPast(membership, request))) {
       const message = `host ${id} has a separate group "${request.group}" with the voters ${membership.voters.join(', ')}, and two groups cannot be merged; back up one of them, and drop its replicas`
       throw new QuorateError('INVALID_MEMBERSHIP', message)
     }
@@ -308,6 +323,19 @@ export class MemberChanges {
     if (unknown.length === 0) return undefined
     const message = `host ${id} has no address of ${unknown.join(', ')}; list all members among its transport's peers`
     throw new QuorateError('INVALID_MEMBERSHIP', message)
+  }
+
+  /**
+   * Whether this host's entries belong to another group than the asking one. A former member shares a present or former
+   * member with its group, even if all of those were replaced. It has also committed nothing that the group has not.
+   */
+  #hasOtherPast(membership: Membership, { group, members, past }: Check): boolean {
+    if (past === undefined) return false
+    const { hosts, spans } = this.#pastOf(group)
+    if (conflictingSpans(spans, past.spans) !== undefined) return true
+    // This host may have been in both groups. A replica that is still joining knows no members.
+    const known = [...membersOf(membership), ...hosts].filter((id) => id !== this.#context.id)
+    return known.length > 0 && !known.some((id) => members.includes(id) || past.hosts.includes(id))
   }
 
   /** A change that is already in force only confirms the leadership, so a request can be repeated. */

@@ -21,6 +21,7 @@ import {
   QuorateError,
   createRandom,
 } from '@quorate/core'
+import { clearHistory } from '../history/history-record.ts'
 import { unwrapCommand, wrapCommand } from '../lanes/envelope.ts'
 import { isInEveryQuorum } from '../replica/withdraw-vote.ts'
 import { isCheckpoint } from '../snapshot/checkpoint.ts'
@@ -149,10 +150,12 @@ export function offlineGroups(
     async force(group, options = {}) {
       await withLog(group, (opened) => force(opened, recovery, options))
       storage.rolledBack?.delete(group)
+      await clearHistory(storage, group)
     },
     async reset(group) {
       await storage.drop(group)
       await withLog(group, (opened) => storeJoining(opened, consensus))
+      await clearHistory(storage, group)
     },
   }
 }

@@ -1,6 +1,7 @@
 // How a replica starts: what storage holds becomes a core and a state machine that agree.
 import type {
   ConsensusCore,
+  ConsensusStatus,
   DurableState,
   HostStorage,
   Limits,
@@ -20,7 +21,7 @@ import {
 } from '@quorate/core'
 import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
 import { withPriority } from '../snapshot/in-turns.ts'
-import type { GroupGuard } from '../api/guard.ts'
+import type { CommitObserver, GroupGuard } from '../api/guard.ts'
 import type { ReplicaOptions } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
@@ -50,6 +51,7 @@ export async function openReplica(
   options: ReplicaOptions,
   log: LogStorage,
   guard?: GroupGuard,
+  observe?: (stored: DurableState, status: ConsensusStatus) => CommitObserver,
 ): Promise<HostedReplica> {
   const { stateMachine, consensus, members } = options
   const limits = coreLimitsOf(context.coreLimits, options)
@@ -109,7 +111,8 @@ export async function openReplica(
     contained: containedOf(recovered, appliedIndex),
     newest: snapshot,
     observer: consensus.hasOrderedEpochs
-      ? guard?.observe?.(options.group, recovered, core.status().commitIndex)
+      ? (guard?.observe?.(options.group, recovered, core.status().commitIndex) ??
+        observe?.(recovered, core.status()))
       : undefined,
     isGuarded: guard !== undefined,
     isFresh: recovered.hardState === undefined,

@@ -1,9 +1,9 @@
 // What proves a history conflict or a rollback, and what does not.
 import type { DurableState } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { CommitHistory, conflictingSpans } from '../../src/identity/commit-history.ts'
-import type { Span } from '../../src/identity/commit-history.ts'
-import { incremented, lacksReading, readingOf } from '../../src/identity/disk-counter.ts'
+import { CommitHistory, conflictingSpans } from '../../src/history/commit-history.ts'
+import type { Span } from '../../src/history/commit-history.ts'
+import { incremented, lacksReading, readingOf } from '../../src/history/disk-counter.ts'
 
 const stored: DurableState = {
   hardState: undefined,
