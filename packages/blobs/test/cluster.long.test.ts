@@ -114,6 +114,9 @@ it('status reports a lost host, whose blocks are replaced after the replaceAfter
 
 it('setReplicas adds and removes replicas, which are spread over the zones of the cluster', async () => {
   using world = await start('abc', { zones: { a: ['east', 'rack-1'], b: 'east', c: 'west' } }, 'a')
+  // The restart disables the bootstrap.
+  world.crash('a', false)
+  await world.start('a')
   for (const id of ['b', 'c']) await join(world, id)
   for (const replicas of [3, 2]) {
     await world.pass(2000)

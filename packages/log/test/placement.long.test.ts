@@ -31,6 +31,11 @@ it('a topic of one host gets three replicas as the cluster grows, unless it has 
     expect(await log.createTopic('t')).toMatchObject({ replicas: 1 })
     await log.createTopic('u', { replicas: 1 })
     await log.append('t', [{ value: 'x' }])
+    // The restart disables the bootstrap.
+    const first = world.members.get('a')
+    world.cluster.crash('a')
+    world.cluster.start('a')
+    await until(() => world.members.get('a') !== first)
     for (const id of 'bc') await join(world, id, 'a')
     await until(async () => /^abc,.$/.test(await hostsOf(world)))
     expect(await log.createTopic('t')).toMatchObject({ replicas: 3 })

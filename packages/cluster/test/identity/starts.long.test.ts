@@ -10,9 +10,9 @@ const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 100 })
 const three = { via: 'a', voters, consensus, intervalMs: 100 }
 const alone = { ...three, voters: ['a'] }
 
-test("bootstrapQuorum 'all' waits for every member at first, and then needs only a majority", async () => {
+test('the first start waits for every member, and a restart needs only a majority', async () => {
   const cluster = new SetOnDisks('a', 'b')
-  await cluster.startHosts({ ...three, members: voters, bootstrapQuorum: 'all' })
+  await cluster.startHosts({ ...three, members: voters })
   await pass(cluster.clock, 6_000, 25)
   expect(cluster.lines[0]).toMatch(/waiting for initial members c/)
   await cluster.open('c')
@@ -27,6 +27,8 @@ test('a host joins by itself after all initial members have left', async () => {
   const cluster = await new SetOnDisks('a').start({ ...alone, balanceLeaders: false })
   await cluster.writeVia('a', 'v')
   const { admin } = await cluster.open('b')
+  await expect(cluster.run(admin.join('b'))).rejects.toThrow('restart host a with bootstrap: false in createCluster')
+  cluster.withoutBootstrap.add('a')
   await cluster.run(admin.join('b'))
   await cluster.run(admin.drain('a'))
   await cluster.until(async () => {
@@ -73,7 +75,7 @@ test('a single host that stopped before the first snapshot of its map can raise 
   await cluster.start(alone)
   await cluster.kill('a')
   cluster.failsSnapshots = false
-  for (const id of voters) await cluster.open(id, { replicas: 3 })
+  for (const id of voters) await cluster.open(id, { replicas: 3, bootstrap: false })
   for (const id of ['b', 'c']) await cluster.run(cluster.admin.join(id))
   await cluster.until(async () => (await cluster.placement()).shards[0]?.voters.length === 3)
   expect((await cluster.placement()).shards[0]?.voters).toEqual(voters)
@@ -89,6 +91,7 @@ test('a host with peers and no snapshot of its map refuses other replicas', asyn
 
 test('a removed host that returns with an empty disk reports no data loss', async () => {
   const cluster = await new SetOnDisks('a').start(alone)
+  cluster.withoutBootstrap.add('a')
   await cluster.open('b')
   for (const step of ['join', 'drain', 'leave'] as const) {
     await cluster.run(cluster.admin[step]('b'))

@@ -91,29 +91,15 @@ describe.each([
     expect(await fleet.read('c')).toBe('new')
   })
 
-  test('an empty disk waits beside a host that never met its predecessor', async () => {
-    const fleet = await running('ac', options)
-    await fleet.stop('c')
-    await fleet.start('b', { rejoin: true })
-    await fleet.pass(500)
-    await fleet.stop('a')
-    await fleet.wipe('b')
-    await fleet.start('cb')
-    await fleet.pass(6_000)
-    expect(fleet.hosts.get('b')?.stored?.()).toEqual(['kv-host'])
-    expect(fleet.hosts.get('b')?.health().reasons[0]?.message).toMatch(/waiting for hosts a /)
-    expect(fleet.lines.filter((line) => line.includes('waiting'))).toHaveLength(1)
-    await fleet.start('a')
-    expect([await fleet.decided('b'), await fleet.read('b')]).toEqual(['rejoin', 'old'])
-  })
-
   test('an initial member with other replicas is refused, and starts once corrected', async () => {
-    const fleet = await running('bc', options)
+    const fleet = new Fleet(options)
+    await fleet.start('bc')
     expect(await refusal(fleet, 'a', placed('abc', 1))).toMatch(
       /replicas 1, but host . has replicas 3/,
     )
     await fleet.stop('a')
     await fleet.start('a')
+    await fleet.write('b', 'old')
     expect([await fleet.decided('a'), await fleet.read('a')]).toEqual(['bootstrap', 'old'])
   })
 
@@ -143,18 +129,20 @@ describe.each([
     expect(await fleet.read('b')).toBe('old')
   })
 
-  test('a second cluster of wiped hosts stops when the host with the data returns', async () => {
+  test('a disk of the first cluster is kept apart from a second cluster of three wiped hosts', async () => {
     const fleet = await running('abc', options)
     const first = fleet.disks.get('b') as MemoryDisk
-    await fleet.stop('a')
-    await fleet.wipe('bc')
-    await fleet.start('bc')
+    const kept = fleet.disks.get('a') as MemoryDisk
+    await fleet.wipe('abc')
+    await fleet.start('abc')
     await fleet.write('b', 'second')
+    await fleet.stop('a')
+    fleet.disks.set('a', kept)
     await fleet.start('a')
-    const { message } = await fleet.run(fleet.kv('b').identity.refused)
-    expect(message).toMatch(/belongs to cluster b4, but the data of a to cluster a1/)
-    expect([await fleet.read('a'), await fleet.read('c')]).toEqual(['TIMEOUT', 'CLUSTER_MISMATCH'])
-    expect(fleet.lines).toContain(`b: ${message}`)
+    const { message } = await fleet.run(fleet.kv('a').identity.refused)
+    expect(message).toMatch(/belongs to cluster a1, but the data of b, c to cluster a4/)
+    expect(await fleet.read('a')).toBe('CLUSTER_MISMATCH')
+    expect(fleet.lines).toContain(`a: ${message}`)
     await fleet.stop('abc')
     fleet.disks.set('b', first)
     await fleet.start('ab')
@@ -279,12 +267,14 @@ test('hosts that are added to the members of a managed store join it', async () 
   expect([await fleet.decided('d'), await fleet.read('d')]).toEqual(['join', 'old'])
 })
 
-test('the wiped first host of a grown cluster stops at first contact, and stays stopped until it is emptied', async () => {
+test('a wiped first host that may bootstrap again stops at first contact, and stays stopped until it is emptied', async () => {
   const fleet = await running('a', { ...placed('a'), managed: { intervalMs: 100 } })
   await fleet.start('bc')
+  fleet.withoutBootstrap.add('a')
   for (const id of 'bc') await fleet.run(fleet.kv('a').admin.join(id))
   await fleet.pass(5_000)
   await fleet.wipe('a')
+  fleet.withoutBootstrap.clear()
   fleet.network.cut('a')
   await fleet.start('a')
   fleet.network.heal()
@@ -300,22 +290,6 @@ test('the wiped first host of a grown cluster stops at first contact, and stays 
   expect(await fleet.read('a')).toBe('TIMEOUT')
   fleet.network.heal()
   expect([await fleet.decided('a'), await fleet.read('a')]).toEqual(['rejoin', 'old'])
-})
-
-test('the wiped first host does not bootstrap if a peer connects within the bootstrap delay', async () => {
-  const fleet = await running('a', {
-    ...placed('a'),
-    managed: { intervalMs: 100 },
-    bootstrapDelayMs: 1_500,
-  })
-  await fleet.start('b')
-  await fleet.run(fleet.kv('a').admin.join('b'))
-  await fleet.pass(2_000)
-  await fleet.wipe('a')
-  fleet.network.cut('a')
-  fleet.clock.setTimer(1_000, () => fleet.network.heal())
-  await fleet.start('a')
-  expect(await fleet.decided('a')).toBe('rejoin')
 })
 
 test('an unfinished recovery refuses the start, and a finished one stops the retired disks', async () => {

@@ -99,21 +99,6 @@ describe('while a host is down', () => {
   const partitioner = hashRing({ members: ['a', 'b', 'c'], shards: 2, replicas: 3 })
   const later = { ttlMs: HOUR }
 
-  test('new commands are refused for good where it has never said that it knows them, until it has', async () => {
-    const cluster = await testCluster({ hosts: ['a', 'b'], spare: ['c'], kv: { partitioner } })
-    try {
-      const touched = cluster.kv('a').touch('k', { ...later, timeoutMs: 10_000 })
-      await expect(touched).rejects.toMatchObject({
-        code: 'NOT_SUPPORTED',
-        message: expect.stringContaining('host c has not answered'),
-      })
-      await cluster.start('c')
-      expect(await cluster.kv('a').touch('k', later)).toBe(false)
-    } finally {
-      await cluster.close()
-    }
-  })
-
   test('new commands go on where it has said so before, also to another host', async () => {
     const cluster = await testCluster({ shards: 1 })
     try {

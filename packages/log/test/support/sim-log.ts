@@ -115,6 +115,7 @@ export async function simulated(
             host: hooked,
             consensus,
             members: hosts,
+            bootstrap: !host.stores('cluster-map'),
             suspectAfterMs: 2_000,
             replaceAfterMs: 8_000,
           })

@@ -38,8 +38,18 @@ export function addHealthCheck(clock: Clock, check: HealthCheck): Unsubscribe {
   return () => void checks?.delete(check)
 }
 
+function startWaits(): WeakMap<Clock, () => readonly string[]> {
+  return sharedState('host-start-waits', () => new WeakMap())
+}
+
+/** Registers what the stores of the host with this clock are waiting for before they start. */
+export function registerStartWaits(clock: Clock, waits: () => readonly string[]): void {
+  startWaits().set(clock, waits)
+}
+
 /**
- * Appends why the host with this clock cannot reach its peers, unless the message says so already.
+ * Appends for whom the stores of the host with this clock wait, and why it cannot reach its peers,
+ * unless the message says so already.
  *
  * @param peers - the peers that matter; all if empty
  */
@@ -49,7 +59,8 @@ export function withPeerFaults(
   peers: readonly NodeId[] = [],
 ): string {
   const causes = byClock().get(clock)?.faults.causes(peers) ?? []
-  return [message, ...causes.filter((cause) => !message.includes(cause))].join('; ')
+  const waits = startWaits().get(clock)?.() ?? []
+  return [message, ...[...waits, ...causes].filter((cause) => !message.includes(cause))].join('; ')
 }
 
 type QuotaCheck = () => string | undefined

@@ -48,6 +48,9 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await start(['a'], ['a'])
       await add('a')
       await start(['b', 'c'])
+      // Later starts of host a pass its initial voters again, to show what protects the group without the option.
+      await world.run(world.counters['a']!.close())
+      await open('a', undefined)
       for (const id of ['b', 'c']) await addMember('a', id)
     })
 
@@ -264,15 +267,15 @@ describe('a group that has changed its algorithm', () => {
 test.each([VOTERS, undefined].map((voters) => ({ voters })))(
   'a wiped member with the voters $voters accepts the dials of a member that it does not list',
   async ({ voters }) => {
-    const run = async (id: string, initial?: readonly string[]) => {
+    const run = async (id: string, initial?: readonly string[], isNew = false) => {
       const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
-      const host = await createHost({ id, storage: memoryStorage(), transport })
+      const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: !isNew })
       onTestFinished(() => host.close({ signal: AbortSignal.abort() }))
-      const options = { group: 'g', consensus: raft(), voters: initial, ...counter }
+      const options = { group: 'g', consensus: raft(), voters: initial, isNew, ...counter }
       const group = await replicate(host, options)
       return { host, group, address: `ws://127.0.0.1:${transport.port}` }
     }
-    const [d, e, c] = [await run('d', ['d']), await run('e'), await run('c')]
+    const [d, e, c] = [await run('d', ['d'], true), await run('e'), await run('c')]
     for (const { host, address } of [e, c]) {
       host.setPeer('d', d.address)
       await d.group.addMember(host.id, address, { timeoutMs: 20_000 })
@@ -312,7 +315,10 @@ describe('over WebSockets, removed initial voters on new disks that list only ea
   /** Returns the only member, which remembers the first disks of a and b, and a function that redirects its dials. */
   async function replaced() {
     const [first, d] = [await pair(), await run('d')]
-    const [[group], real] = await Promise.all([first.open(), d.open()])
+    const created = await first.open()
+    await created[0].add(1)
+    for (const each of created) await each.close()
+    const [group, , real] = await Promise.all([first.a.open(), first.b.open(), d.open()])
     const proxies = { a: await forwarder(first.a.address), b: await forwarder(first.b.address) }
     for (const id of ['a', 'b'] as const) d.host.setPeer(id, proxies[id].address)
     await group.addMember('d', d.address, { timeoutMs: 20_000 })

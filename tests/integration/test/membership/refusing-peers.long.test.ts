@@ -1,4 +1,4 @@
-// Which refusals of the WebSocket transport keep an empty host from creating its group.
+// An initial member that refuses the connection keeps an empty host from creating its group. Other peers do not.
 import { silentLogger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
@@ -13,7 +13,7 @@ import type { TestContext } from 'vitest'
 import { counter } from '../support/manual-hosts.ts'
 import type { Counter } from '../support/manual-hosts.ts'
 
-/** Longer than an empty host waits for an absent peer. */
+/** Longer than an empty host waits for a connected peer. */
 const BEYOND_GRACE = { timeoutMs: 3_500 }
 const SECRET = 'a secret of sufficient length for the peers'
 
@@ -38,18 +38,16 @@ function refusal(host: Host): Promise<unknown> {
 }
 
 test.concurrent.for([
-  ['secret', { secret: SECRET }, /may have its data.*secret/],
-  ['cluster name', { cluster: 'other' }, /may have its data.*cluster/],
+  ['secret', { secret: SECRET }, /initial members b.*secret/],
+  ['cluster name', { cluster: 'other' }, /initial members b.*cluster/],
 ] as const)(
-  'a peer with another %s prevents a bootstrap until it is removed',
+  'an initial member with another %s prevents a bootstrap',
   async ([, options, reason], context) => {
     const b = await start(context, 'b', { ...options, peers: { a: '' } })
     const a = await start(context, 'a', { peers: { b: b.url } })
     await refusal(a.host)
-    const group = await counterOn(a.host, ['a'])
+    const group = await counterOn(a.host, ['a', 'b'])
     await expect(group.with(BEYOND_GRACE).add(1)).rejects.toThrow(reason)
-    a.host.setPeer('b', undefined)
-    expect(await group.with(PATIENT).add(2)).toBeGreaterThanOrEqual(2)
   },
 )
 
@@ -58,21 +56,6 @@ test.concurrent('a peer that has never listed the host does not prevent a bootst
   const a = await start(context, 'a', { peers: { b: b.url } })
   await refusal(a.host)
   expect(await (await counterOn(a.host, ['a'])).with(PATIENT).add(1)).toBe(1)
-})
-
-test.concurrent('a removed first host does not create its group again', async (context) => {
-  const b = await start(context, 'b', { peers: { a: '' } })
-  const first = await start(context, 'a', { peers: { b: b.url } })
-  const [onA, onB] = await Promise.all([counterOn(first.host, ['a']), counterOn(b.host)])
-  await onA.addMember('b', b.url, PATIENT)
-  await onB.removeMember('a', PATIENT)
-  await first.host.close()
-  b.host.setPeer('a', undefined)
-
-  const a = await start(context, 'a', { peers: { b: b.url } })
-  await refusal(a.host)
-  const again = await counterOn(a.host, ['a'])
-  await expect(again.with(BEYOND_GRACE).add(1)).rejects.toThrow('may have its data')
 })
 
 test.concurrent('a host with data creates further groups beside a refusing peer', async (context) => {

@@ -32,6 +32,7 @@ async function moveToWaitingDatabase(members = ['a'], keepEntries = 1_000) {
   for (const id of members.slice(1)) await still.store(id, options)
   await still.store('b', { ...options, database, databaseCacheBytes: 65_536 })
   for (let key = 0; key < 8; key++) await still.run(kv.put(`k${key}`, new Uint8Array(70_000)))
+  still.withoutBootstrap.add('a')
   await still.run(kv.admin.join('b'))
   await still.run(kv.admin.move(0, 'a', 'b'))
   await pass(still.clock, 8_000, 50)
