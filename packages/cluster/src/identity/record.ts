@@ -1,8 +1,7 @@
 // The host record: what a host durably knows about its own disk, its cluster and the disks of its peers (ADR 53).
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { GroupId, NodeId } from '@quorate/core'
-import type { Position, Span } from './commit-history.ts'
-import type { DiskCounter, Reading } from './disk-counter.ts'
+import type { NodeId } from '@quorate/core'
+import type { HistoryReport, StoredHistory as CheckedHistory } from '@quorate/runtime/internal'
 import { laterBackup } from './last-backup.ts'
 import type { LastBackup } from './last-backup.ts'
 import type { Layout } from './layout.ts'
@@ -76,29 +75,9 @@ export interface HostRecord {
 }
 
 /** What a host stores to detect rollbacks and history conflicts after a restart. */
-export interface StoredHistory {
+export interface StoredHistory extends CheckedHistory {
   /** The last recovery when it was written. A later recovery invalidates it. */
   readonly recovery?: string | undefined
-  readonly counter?: DiskCounter | undefined
-  readonly peers: readonly (readonly [NodeId, Reading])[]
-  /** The last committed positions of the most recently written groups. */
-  readonly commits: readonly (readonly [GroupId, Position])[]
-}
-
-/** The proof that two hosts have committed different entries. */
-export interface Conflict {
-  readonly group: GroupId
-  readonly hosts: readonly [NodeId, NodeId]
-  readonly spans: readonly [Span, Span]
-}
-
-/** The part of a hello that is specific to its receiver. */
-export interface HistoryReport {
-  readonly counter?: DiskCounter | undefined
-  /** The latest reading of the receiver's counter. */
-  readonly reading?: Reading | undefined
-  readonly groups: readonly (readonly [GroupId, readonly Span[]])[]
-  readonly conflict?: Conflict | undefined
 }
 
 /** What hosts tell each other on every connection, and when their record changes. */
