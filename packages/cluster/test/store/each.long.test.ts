@@ -27,6 +27,7 @@ function tenantsOf(version = 1, runs: string[] = [], blocking?: Blocking) {
     version,
     functionTimeoutMs: 4_000,
     perKey: { used: 9_999 },
+    migrationFailuresMax: 1,
     migrations:
       version === 1
         ? {}

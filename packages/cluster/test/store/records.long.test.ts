@@ -96,12 +96,12 @@ test('unused records migrate once through a failover and after a restore, and a 
       runs++
       if ((state.count *= 10) < 0) throw new Error('negative')
     })
-    await deploy('ab', strict)
+    await deploy('ab', { ...strict, migrationFailuresMax: 1 })
     const machine = () => machineOf(on('a').part)
     const hasPassedFirstPage = (): boolean => runs > 600
     while (!hasPassedFirstPage()) await pass(2)
     expect(machine().records.countBehind(2)).toBeGreaterThan(1)
-    await deploy('cab', strict)
+    await deploy('cab', { ...strict, migrationFailuresMax: 1 })
     await counts(1_500, 0, 1)
     expect((await status('a'))?.store?.problems).toEqual([
       expect.stringContaining('key "k7": Error: negative'),
@@ -176,7 +176,7 @@ test('an endless timer or migration fails only its key, and starts once', () =>
       expect([...machineOf(on('a').part).failureCounts.timer]).toEqual([['hang', 1]]),
     )
     await eventually(async () => expect(await key('y').count()).toBe(1))
-    const endless = migrating(({ count }) => count === 0 && blocking.spend('migration', ENDLESS))
+    const endless = { ...migrating(({ count }) => count === 0 && blocking.spend('migration', ENDLESS)), migrationFailuresMax: 1 }
     await deploy('abc', endless)
     await counts(2, 0, 1)
     await deploy('abc', endless)

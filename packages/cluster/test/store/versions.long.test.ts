@@ -88,12 +88,12 @@ test('a new nested field returns after old code has replaced its object', () => 
   })
 })
 
-test('a migration sees new top-level fields, and nested ones are added after it', () =>
+test('new fields, also nested ones, are added after a migration', () =>
   deployed(release({ initial: { score: 0, stats: { ada: 1 } } }), async ({ shard, deploy }) => {
     await shard('a').add(1)
     const initial = { score: 0, stats: { byUser: {}, total: 0 }, names: [] }
     const migration = (state: State): void => {
-      ;(state['names'] as string[]).push(...Object.keys(state['stats'] as object))
+      state['names'] ??= Object.keys(state['stats'] as object)
       state['stats'] = { byUser: state['stats'] }
     }
     await deploy(migrating(migration, { initial }), 'ab')

@@ -154,19 +154,34 @@ describe('a helper that is still running', () => {
       'a caught Promise.all',
       (helper) => Promise.all([Promise.reject(new Error('no')), helper]).catch(() => {}),
     ],
-  ])('after %s lets the transaction commit if it only reads', async (_, awaited) => {
-    const { fleet, accounts } = await openBank()
-    const codes = warnings()
-    for (const workMs of [50, 60_000]) {
-      const helper = async (tx: Tx): Promise<void> => {
-        await tx.get('z')
-        await sleep(fleet.clock, workMs)
-        await tx.get('m')
+  ])(
+    'after %s lets the transaction commit if it only reads, and ends in time',
+    async (_, awaited) => {
+      const { fleet, accounts } = await openBank()
+      const codes = warnings()
+      for (const workMs of [50, 200]) {
+        const helper = async (tx: Tx): Promise<void> => {
+          await tx.get('z')
+          await sleep(fleet.clock, workMs)
+          await tx.get('m')
+        }
+        const run = (tx: Tx): unknown => add(tx, 'a', -10).then(() => awaited(helper(tx)))
+        await fleet.run(accounts.atomically(run, { timeoutMs: 1_500 }))
       }
-      const run = (tx: Tx): unknown => add(tx, 'a', -10).then(() => awaited(helper(tx)))
-      await fleet.run(accounts.atomically(run, { timeoutMs: 1_500 }))
+      expect([await fleet.run(balances(accounts)), codes]).toEqual([[80, 100], []])
+    },
+  )
+
+  test('and never ends fails contending transactions before they time out', async () => {
+    const { fleet, accounts } = await openBank()
+    const run = async (tx: Tx): Promise<void> => {
+      await add(tx, 'a', 1)
+      void tx.get('z').then(() => new Promise(() => {}))
     }
-    expect([await fleet.run(balances(accounts)), codes]).toEqual([[80, 100], []])
+    const calls = Array.from({ length: 30 }, () => accounts.atomically(run))
+    for (const outcome of await fleet.run(Promise.allSettled(calls)))
+      expect(outcome).toMatchObject({ reason: { details: { reason: 'missing-await' } } })
+    expect(await fleet.run(balances(accounts))).toEqual([100, 100])
   })
 
   test('and reads during the commit gets CLOSED, and the transaction commits', async () => {

@@ -10,11 +10,12 @@ export function isTupleJson(value: unknown): value is KeyPart[] {
   return Array.isArray(value) && value.length > 0 && value.every(isPart)
 }
 
-/** The tuple that a text spells, if any. */
+/** The tuple that a text spells, if any. An integer that would be rounded makes the text no tuple. */
 export function tupleIn(text: string): KeyPart[] | undefined {
   if (!text.trimStart().startsWith('[')) return undefined
   try {
     const value: unknown = JSON.parse(text)
+    rejectRoundedIds(text)
     return isTupleJson(value) ? value : undefined
   } catch {
     return undefined
@@ -24,11 +25,8 @@ export function tupleIn(text: string): KeyPart[] | undefined {
 /** As {@link tupleIn}, but throws `INVALID_ARGUMENT` for any other text. */
 export function parseTuple(text: string): KeyPart[] {
   const parts = tupleIn(text)
-  if (parts !== undefined) {
-    rejectRoundedIds(text)
-    return parts
-  }
-  const message = `a tuple must be a non-empty JSON array of strings and numbers, such as ["users",42], got ${text.slice(0, 100) || 'nothing'}`
+  if (parts !== undefined) return parts
+  const message = `a tuple must be a non-empty JSON array of strings and numbers, such as ["users",42], with IDs beyond 2^53 as strings, got ${text.slice(0, 100) || 'nothing'}`
   throw new QuorateError('INVALID_ARGUMENT', message)
 }
 

@@ -88,8 +88,16 @@ describe('tuples', () => {
     expect(await quorate('scan [')).toBe('["s",1]\ttext')
   })
 
-  it.each(['u', '[]', '[null]', '[["u"]]', '["\\ud800"]'])('refuse %s', async (text) => {
-    expect(await quorate(`count --tuple ${text}`)).toContain('a tuple must be')
+  it.each(['u', '[]', '[null]', '[["u"]]', '["\\ud800"]', '[9007199254740993]'])(
+    'refuse %s',
+    async (text) => {
+      expect(await quorate(`count --tuple ${text}`)).toContain('a tuple must be')
+    },
+  )
+
+  it('refuse an ID that would be rounded in a transaction', async () => {
+    await writeFile(join(folder, 'id.json'), '{"do":[{"type":"get","key":["u",9007199254740993]}]}')
+    expect(await quorate('txn @id.json')).toContain('write it as a string')
   })
 
   it('are keys of topics and custom stores', async () => {

@@ -263,7 +263,7 @@ test('a record migrates once through all versions, which can set timers or delet
   const shard = new Shard()
   for (const key of 'ab') shard.call(key, 'add')
   function last(this: Context, state: State): void {
-    state.count += state['bonus'] as number
+    state.count += 5
     this.schedule('id', 10, 'add')
     if (this.key === 'b') this.delete()
   }

@@ -48,6 +48,12 @@ it.each(['lines', 'jsonl', 'whole'] as const)('ends at %s without an end', async
   expect(await read(format, endless())).toEqual([expect.stringMatching(/too long|more than/)])
 })
 
+it('stops at a tuple key with an ID that would be rounded', async () => {
+  expect(await read('jsonl', ['{"key":[9007199254740993],"value":"v"}'])).toEqual([
+    expect.stringContaining('write it as a string'),
+  ])
+})
+
 it('reads what read --json prints', async () => {
   const lines = '{"offset":3,"key":{"base64":"/w=="},"value":null}\n\n{"value":"v"}'
   expect((await read('jsonl', [lines], 'k')).flat()).toEqual([
