@@ -176,7 +176,10 @@ test('an endless timer or migration fails only its key, and starts once', () =>
       expect([...machineOf(on('a').part).failureCounts.timer]).toEqual([['hang', 1]]),
     )
     await eventually(async () => expect(await key('y').count()).toBe(1))
-    const endless = { ...migrating(({ count }) => count === 0 && blocking.spend('migration', ENDLESS)), migrationFailuresMax: 1 }
+    const endless = {
+      ...migrating(({ count }) => count === 0 && blocking.spend('migration', ENDLESS)),
+      migrationFailuresMax: 1,
+    }
     await deploy('abc', endless)
     await counts(2, 0, 1)
     await deploy('abc', endless)
