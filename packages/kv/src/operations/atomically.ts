@@ -12,6 +12,7 @@ import { commit } from '../transactions/commit.ts'
 import { checkPartSize, partsOf } from '../transactions/parts.ts'
 import { UnawaitedCalls } from '../transactions/unawaited-calls.ts'
 import type { Grace } from '../transactions/unawaited-calls.ts'
+import { unlessBlobMetadata } from './blob-metadata.ts'
 import { BufferedTransaction } from './buffered-transaction.ts'
 import type { ValueFormat } from './entry.ts'
 import { ReadSet } from './read-set.ts'
@@ -105,7 +106,9 @@ async function commits(
     counter && [...parts].find(([, { success }]) => success.some(({ key }) => key === counter))?.[0]
   const keys = writes.map(({ key }) => key)
   const committed = await bypassingWritesOf(router).write(keys, () =>
-    afterWatchStarts(router, keys, attempt.left(), () => commit(attempt, parts, false, primary)),
+    afterWatchStarts(router, keys, attempt.left(), (left) =>
+      unlessBlobMetadata(router, keys, left, () => commit(attempt, parts, false, primary)),
+    ),
   )
   return committed?.succeeded === true
 }

@@ -76,6 +76,8 @@ import type {
   KvBackups,
   RestoreOptions,
 } from '../backup/backup.ts'
+import { trackWrites } from './absent-keys.ts'
+import { unlessBlobMetadata } from './blob-metadata.ts'
 import { rangeOf } from './bounds.ts'
 import { deleteKeys } from './many-keys.ts'
 import { answeredEntry, entryOf, plainValues, relativeKey, storedKey } from './entry.ts'
@@ -172,7 +174,9 @@ export class Operations<In, Out> implements KvBackups {
     const { router } = this.#context
     const query = { type: readType(options), keys: [bytes] } as const
     const attempt = (left: ReadOptions): Promise<Found> =>
-      router.query(shardOf(router, bytes), query, left, 'get')
+      afterWatchStarts(router, query.keys, left, (within) =>
+        router.query(shardOf(router, bytes), query, within, 'get'),
+      )
     const sinceMs = router.clock.now()
     let answer: Found
     this.#calls.check()
@@ -532,6 +536,15 @@ export class Operations<In, Out> implements KvBackups {
     return stored?.version === version ? stored.expiresMs : undefined
   }
 
+  trackWrites(
+    keys: readonly KvKey[],
+    options: CallOptions,
+  ): Promise<(options: CallOptions) => Promise<boolean>> {
+    const { router, commandBytesMax } = this.#context
+    const stored = keys.map((key) => storedKey(this.#format, key))
+    return trackWrites(router, stored, options, commandBytesMax)
+  }
+
   async count(options: CountOptions<KvKey> = {}): Promise<number> {
     checkCallOptions('count', options, COUNT)
     return this.#calls.run(() =>
@@ -541,7 +554,8 @@ export class Operations<In, Out> implements KvBackups {
 
   async deleteRange(options: DeleteRangeOptions<KvKey>): Promise<number> {
     checkCallOptions('deleteRange', options, DELETE_RANGE)
-    return this.#calls.run(() => deleteKeys(this.#nested(), options, this.#context.commandBytesMax))
+    const { router, commandBytesMax } = this.#context
+    return this.#calls.run(() => deleteKeys(this.#nested(), options, commandBytesMax, router))
   }
 
   watch(options: KvWatchOptions<Uint8Array, KvKey> = {}): KvWatch<Out> {
@@ -604,7 +618,8 @@ export class Operations<In, Out> implements KvBackups {
    * 1. Count the call, so that a closing store can finish it.
    * 2. Detect a transaction function that writes its own keys through the store instead of `tx`.
    * 3. Wait until this client's earlier watches have their start revision, or they could miss it.
-   * 4. Repeat the attempt if a split or merge has moved its keys.
+   * 4. Refuse to change the metadata of a blob store.
+   * 5. Repeat the attempt if a split or merge has moved its keys.
    */
   #runWrite<T>(
     keys: readonly Uint8Array[],
@@ -617,7 +632,9 @@ export class Operations<In, Out> implements KvBackups {
     return this.#calls.run(() =>
       bypassingWritesOf(router).write(written, () =>
         afterWatchStarts(router, keys, options, (left) =>
-          retryIfKeysMoved(router, left, what, attempt),
+          unlessBlobMetadata(router, written, left, (within) =>
+            retryIfKeysMoved(router, within, what, attempt),
+          ),
         ),
       ),
     )

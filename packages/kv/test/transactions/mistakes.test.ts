@@ -162,7 +162,8 @@ describe('a helper that is still running', () => {
       for (const workMs of [50, 200]) {
         const helper = async (tx: Tx): Promise<void> => {
           await tx.get('z')
-          await sleep(fleet.clock, workMs)
+          // Like a real timer, this one resumes the helper in a task without the hosts' timers.
+          await new Promise((resolve) => fleet.clock.setTimer(workMs, () => setImmediate(resolve)))
           await tx.get('m')
         }
         const run = (tx: Tx): unknown => add(tx, 'a', -10).then(() => awaited(helper(tx)))

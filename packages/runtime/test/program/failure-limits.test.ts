@@ -14,8 +14,8 @@ const failures = (name: string, count: number) =>
 
 test('handled failures are dropped first, and then the oldest of the function that has most', () => {
   const all = [...failures('nightly', 2), ...failures('mail', 9_999), ...failures('handled', 2)]
-  expect(surplusOf(all, 0, Infinity).map(({ id }) => id)).toEqual(['handled0', 'mail0', 'mail1'])
-  expect(surplusOf(all, 0, 0)).toHaveLength(all.length - 3)
+  expect(surplusOf(all, Infinity).map(({ id }) => id)).toEqual(['handled0', 'mail0', 'mail1'])
+  expect(surplusOf(all, 0)).toHaveLength(all.length - 3)
 })
 
 test('a task with unlimited attempts backs off after ten interruptions', () => {
