@@ -437,6 +437,7 @@ describe('a managed placement', () => {
     const kv = cluster.kv('a')
     await kv.put('k', 'v')
     await cluster.start('b')
+    cluster.withoutBootstrap.add('a')
     await kv.admin.join('b')
     expect(await kv.admin.plan()).toEqual([])
     await cluster.start('c')

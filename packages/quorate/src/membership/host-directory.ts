@@ -157,7 +157,8 @@ class Directory implements HostDirectory {
   async join(request: JoinRequest): Promise<JoinAnswer> {
     const { id, peer } = request
     const { host, file } = this.#context
-    // A refused host must not stay in the table.
+    this.#check(request)
+    // A refused host must not stay in the table. Another may take its name meanwhile.
     await this.#context.checkGrowth?.(id)
     this.#check(request)
     const isNew = request.fresh && !request.rejoin && !file.plan.members.includes(id)

@@ -69,9 +69,10 @@ async function read(options?: StoreOptions): Promise<string | undefined> {
 
 it('joins, replaces a lost storage and recovers from quorum loss, with all services', async () => {
   const network = memoryNetwork()
-  const start = (id: string, address?: string): Promise<Store> =>
+  const start = (id: string, address?: string, bootstrap = false): Promise<Store> =>
     open({
       id,
+      kv: { bootstrap },
       peers: { [id]: `memory:${id}` },
       transport: network.transport(),
       join: address,
@@ -81,6 +82,7 @@ it('joins, replaces a lost storage and recovers from quorum loss, with all servi
       blobs: true,
       stores: [counter],
     })
+  await (await start('a', undefined, true)).close()
   const a = await start('a')
   await start('b', a.clientAddress)
   const c = await start('c', a.clientAddress)

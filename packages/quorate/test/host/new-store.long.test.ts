@@ -145,9 +145,9 @@ describe('a transport of the caller', () => {
 
   it('with hosts that peers does not name causes an error in the log', async () => {
     const error = vi.fn<(fields: object, message: string) => void>()
-    const [host, kv] = [{ logger: { ...silentLogger, error } }, { bootstrapDelayMs: 0 }]
+    const host = { logger: { ...silentLogger, error } }
     const transport = webSockets({ listen, peers: { b: '' } })
-    await open({ data, id: 'a', peers: { a: 'ws://127.0.0.1:1' }, transport, host, kv })
+    await open({ data, id: 'a', peers: { a: 'ws://127.0.0.1:1' }, transport, host })
     expect(error.mock.calls[0]?.[1]).toContain('only if they join it')
   })
 
@@ -200,13 +200,6 @@ describe('a transport of the caller', () => {
     await expect(opening).rejects.toMatchObject(refusal('supports dynamicPeers'))
   })
 
-  it('without configuredPeers waits for connections before it creates a store', async () => {
-    const info = vi.fn<(fields: object, message: string) => void>()
-    const transport = Object.assign(memoryNetwork().transport(), { configuredPeers: undefined })
-    await open({ data, id: 'a', transport, host: { logger: { ...silentLogger, info } } })
-    expect(info.mock.calls.map(([, message]) => message).join()).toContain('waiting for hosts')
-  })
-
   it('lets a host join with an address of another scheme', async () => {
     const network = memoryNetwork()
     const host = (id: string): StoreOptions => ({
@@ -215,7 +208,8 @@ describe('a transport of the caller', () => {
       peers: { [id]: `memory:${id}` },
       transport: network.transport(),
     })
-    const first = await open({ ...host('a'), clients: 0 })
+    await (await open(host('a'))).close()
+    const first = await open({ ...host('a'), clients: 0, kv: { bootstrap: false } })
     await first.kv.put('greeting', 'hello')
     expect(await greetingOf(await open({ ...host('b'), join: first.clientAddress }))).toBe('hello')
   })

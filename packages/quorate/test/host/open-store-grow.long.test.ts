@@ -1,6 +1,6 @@
 // A store that begins on one host and gets others while it runs: each has to name itself alone, and the data
 // outlives the host that founded the store.
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { once } from 'node:events'
@@ -13,7 +13,9 @@ import { memoryStorage } from '@quorate/storage-memory'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
 
+const FLAG = 'kv: { bootstrap: false } in openStore'
 const secret = 'sixteen bytes or more'
+const kv = { bootstrap: false }
 const open = new Set<Store>()
 let data: string
 let addresses: readonly string[]
@@ -57,9 +59,21 @@ async function start(id: string, options: StoreOptions = {}): Promise<Store> {
   return store
 }
 
+/** Creates a store on host a, and opens it again so that it may grow. */
+async function startFirst(options: StoreOptions): Promise<Store> {
+  await stop(await start('a', options))
+  return start('a', { ...options, kv })
+}
+
 async function stop(store: Store): Promise<void> {
   open.delete(store)
   await store.close()
+}
+
+/** The time of the last change of each file of host a. */
+async function filesOfA(): Promise<unknown> {
+  const names = (await readdir(data, { recursive: true })).filter((name) => name.startsWith('a'))
+  return Promise.all(names.map(async (name) => [name, (await stat(join(data, name))).mtimeMs]))
 }
 
 /** Resolves once each shard has its replicas on as many hosts. */
@@ -78,12 +92,21 @@ describe('a store that grows', () => {
     const alone = await openStore({ data, shards: 2 })
     await alone.kv.put('greeting', 'hello')
     await alone.close()
-    const a = await start('a')
+    const unprepared = await start('a')
+    await expect(start('b', { join: unprepared.clientAddress })).rejects.toMatchObject({
+      code: 'INVALID_OPTIONS',
+      message: expect.stringContaining(`restart host a with ${FLAG}`) as string,
+    })
+    await stop(unprepared)
+    const a = await start('a', { kv })
     const b = await start('b', { join: a.clientAddress })
     const c = await start('c', { join: [silent, b.clientAddress ?? ''] })
     expect((await c.kv.get('greeting'))?.text()).toBe('hello')
     await spread(a, 3)
     await stop(a)
+    const before = await filesOfA()
+    await expect(start('a')).rejects.toThrow(`start host a with ${FLAG}`)
+    expect(await filesOfA()).toEqual(before)
     expect((await b.kv.get('greeting'))?.text()).toBe('hello')
     // What they know of each other is kept: no host that they have joined at needs to be there.
     await Promise.all([stop(b), stop(c)])
@@ -94,7 +117,7 @@ describe('a store that grows', () => {
 
   it('to four, of which each has some of the shards, and starts again', async () => {
     const shards = 4
-    const a = await start('a', { shards })
+    const a = await startFirst({ shards })
     await a.kv.put('greeting', 'hello')
     const others: Store[] = []
     for (const id of ['b', 'c', 'd']) others.push(await start(id, { join: a.clientAddress }))
@@ -110,8 +133,8 @@ describe('a store that grows', () => {
       code: 'INVALID_OPTIONS',
       message: expect.stringContaining('hosts are a, b, c, d: pass id and peers') as string,
     })
-    const again = await Promise.all(['a', 'b', 'c', 'd'].map((id) => start(id)))
-    for (const { kv } of again) expect((await kv.get('greeting'))?.text()).toBe('hello')
+    const again = await Promise.all(['a', 'b', 'c', 'd'].map((id) => start(id, { kv })))
+    for (const store of again) expect((await store.kv.get('greeting'))?.text()).toBe('hello')
   })
 
   it('admits a fourth host in memory, and again after a restart with unchanged options', async () => {
@@ -131,7 +154,7 @@ describe('a store that grows', () => {
   })
 
   it('brings back a host whose files are lost, at the first start with rejoin', async () => {
-    const a = await start('a', { shards: 1 })
+    const a = await startFirst({ shards: 1 })
     await a.kv.put('greeting', 'hello')
     const join = a.clientAddress
     await stop(await start('b', { join }))
@@ -141,7 +164,7 @@ describe('a store that grows', () => {
   })
 
   it('with a token alone where there are users, such as that of an operator', async () => {
-    const a = await start('a', { shards: 1 })
+    const a = await startFirst({ shards: 1 })
     const password = { id: 'p', hash: 'x' }
     await a.kv.admin.changeUsers({ type: 'add', name: 'root', admin: true, password })
     const join = a.clientAddress
@@ -160,7 +183,7 @@ describe('a store that grows', () => {
   })
 
   it('refuses other fixed values, and says so when no host answers', async () => {
-    const { clientAddress } = await start('a', { shards: 2, storage: memoryStorage() })
+    const { clientAddress } = await startFirst({ shards: 2 })
     await expect(start('b', { join: clientAddress, shards: 4 })).rejects.toMatchObject({
       code: 'INVALID_OPTIONS',
       message: expect.stringContaining('has shards 2, not 4') as string,

@@ -14,7 +14,7 @@ const POLL = { timeout: 30_000, interval: 20 }
 const KEYS = Array.from({ length: 20 }, (_, at) => `key-${at}`)
 const COMMON = {
   consensus: raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 }),
-  kv: { bootstrapDelayMs: 0, managed: { intervalMs: 30 } },
+  kv: { managed: { intervalMs: 30 } },
   host: { logger: silentLogger, drainTimeoutMs: 0 },
 }
 

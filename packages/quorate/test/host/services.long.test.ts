@@ -24,7 +24,7 @@ async function tlsOf(name: string): Promise<Certificates> {
 }
 
 async function open(options: StoreOptions): Promise<ServingStore> {
-  const quiet = { host: { logger: silentLogger }, kv: { bootstrapDelayMs: 0 } }
+  const quiet = { host: { logger: silentLogger } }
   const store = await openStore({ storage: memoryStorage(), shards: 1, ...quiet, ...options })
   onTestFinished(() => store.close({ signal: AbortSignal.abort() }))
   return store

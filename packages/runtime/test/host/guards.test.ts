@@ -14,7 +14,7 @@ it('a replica that failed to open does not prevent an automatic rejoin', async (
   const storage = scriptedStorage()
   const host = await createHost({ id: 'a', clock, storage, transport })
   onTestFinished(() => host.close())
-  const handle = host.guard?.({
+  host.guard?.({
     name: 'store',
     owns: () => false,
     admits: () => true,
@@ -36,5 +36,4 @@ it('a replica that failed to open does not prevent an automatic rejoin', async (
   await expect(created).rejects.toThrow('cannot open')
 
   expect(context?.rejoin).toBe(true)
-  expect(handle?.reportLoss()).toEqual([])
 })

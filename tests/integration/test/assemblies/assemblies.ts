@@ -29,6 +29,8 @@ export interface StartOptions {
   readonly members?: readonly NodeId[]
   /** The hosts whose addresses it is given. Default: the initial members. */
   readonly peers?: readonly NodeId[]
+  /** The option `bootstrap`. */
+  readonly bootstrap?: boolean
   /** The member through which it joins. */
   readonly via?: Member
   /** Names its ports and its directory. Default: its ID. */
@@ -55,7 +57,7 @@ export class Deployment {
     const { machine = id } = given
     const options = { ...this.#options.get(machine), ...given }
     this.#options.set(machine, options)
-    const { members = [id], peers = members, via } = options
+    const { members = [id], peers = members, via, bootstrap = true } = options
     const addressOf = async (name: string): Promise<string> =>
       `ws://127.0.0.1:${await this.#port(name)}`
     const address = await addressOf(machine)
@@ -67,6 +69,7 @@ export class Deployment {
       peerPort: await this.#port(machine),
       clientPort: await this.#port(`${machine} clients`),
       members,
+      bootstrap,
       peers: { ...(Object.fromEntries(others) as Record<NodeId, string>), [id]: address },
       join: via?.store?.clientAddress,
       logger: recording(log),
@@ -78,14 +81,18 @@ export class Deployment {
     return { ...started, id, plan, address, log, close }
   }
 
-  /** Starts the initial members of a new store, and waits until it is in service. */
+  /** Starts the initial members of a new store, and waits until it is in service and may grow. */
   async bootstrap<const Ids extends readonly NodeId[]>(
     ...members: Ids
   ): Promise<{ [At in keyof Ids]: Member }> {
     const started = await Promise.all(members.map((id) => this.start(id, { members })))
     await started[0]?.set('first', PATIENCE)
     await caughtUp(...started)
-    return started as { [At in keyof Ids]: Member }
+    if (members.length >= 3) return started as { [At in keyof Ids]: Member }
+    await Promise.all(started.map((member) => member.close()))
+    const again = await Promise.all(members.map((id) => this.start(id, { bootstrap: false })))
+    await caughtUp(...again)
+    return again as { [At in keyof Ids]: Member }
   }
 
   /** Starts a new host and adds it through a member. */

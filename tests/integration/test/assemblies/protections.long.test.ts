@@ -73,7 +73,7 @@ scenario(
   async (hosts, expect) => {
     const [a] = await hosts.bootstrap('a')
     await replicatedOn(a, await hosts.add('b', a), await hosts.add('c', a))
-    const twin = await hosts.start('a', { peers: ['b', 'c'], machine: 'twin' })
+    const twin = await hosts.start('a', { peers: ['b', 'c'], machine: 'twin', bootstrap: false })
     await expect(twin.set('twin', { timeoutMs: 4_000 })).rejects.toThrow(/already connected/)
     await a.set('second', PATIENCE)
   },

@@ -7,7 +7,7 @@ const WAITS_FOR_DIALS =
   'its first host lists no peers, and on a network waits for their dials; see operator/simulated'
 
 scenario(
-  'the replacement of a vanished first host waits for the peers that refuse it',
+  'the replacement of a vanished first host waits for its peers',
   { serve: WAITS_FOR_DIALS, openStore: WAITS_FOR_DIALS },
   async (hosts, expect) => {
     const [first] = await hosts.bootstrap('a')

@@ -59,6 +59,7 @@ export interface HostPlan {
   readonly clientPort: number
   /** The initial members. */
   readonly members: readonly NodeId[]
+  readonly bootstrap: boolean
   /** The peer addresses in its options, including its own. */
   readonly peers: Readonly<Record<NodeId, string>>
   /** For a later host of `serve` or `openStore`, the client address of a member. */
@@ -91,7 +92,7 @@ const { Command } = createRequire(
 
 /** Starts a host, by assembly. */
 export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<StartedHost>>> = {
-  async serve({ id, data, peerPort, clientPort, peers, join: member, logger, settings }) {
+  async serve({ id, data, peerPort, clientPort, peers, join: member, logger, settings, bootstrap }) {
     const list = Object.entries(peers).map((entry) => entry.join('='))
     const flags = {
       id,
@@ -109,7 +110,7 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
     }
     const command = withServe(new Command('serve')).exitOverride()
     command.parse(
-      Object.entries(flags).flatMap(([name, value]) => (value ? [`--${name}`, `${value}`] : [])),
+      Object.entries(flags).flatMap(([name, value]) => (value ? [`--${name}`, `${value}`] : [])).concat(bootstrap ? [] : '--no-bootstrap'),
       { from: 'user' },
     )
     await resolveSettings(command, undefined, {})
@@ -117,7 +118,7 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
     return ofStore(running as unknown as ServingStore, settings)
   },
 
-  async openStore({ id, data, clientPort, peers, join: member, logger, settings }) {
+  async openStore({ id, data, clientPort, peers, join: member, logger, settings, bootstrap }) {
     const { suspectAfterMs, replaceAfterMs } = settings
     const store = await openStore({
       id,
@@ -132,7 +133,7 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
       shutdownDelayMs: settings.shutdownDelayMs,
       logUnhandledRejections: settings.logUnhandledRejections,
       host: { logger, metrics: prometheusMetrics(), drainTimeoutMs: settings.drainTimeoutMs },
-      kv: { managed: { suspectAfterMs, replaceAfterMs } },
+      kv: { bootstrap, managed: { suspectAfterMs, replaceAfterMs } },
     })
     return ofStore(store, settings)
   },
@@ -225,12 +226,12 @@ function ofCluster(
 
 /** Composes a host from single packages, and closes it after what `open` has started on it. */
 async function onHost(
-  { id, data, peerPort, peers, logger, settings }: HostPlan,
+  { id, data, peerPort, peers, logger, settings, bootstrap }: HostPlan,
   open: (host: Host) => Promise<StartedHost>,
 ): Promise<StartedHost> {
   const transport = webSockets({ listen: peerPort, peers })
   const storage = fsStorage(join(data, id), { onDamage: settings.onDamage })
-  const host = await createHost({ id, logger, transport, storage, metrics: prometheusMetrics() })
+  const host = await createHost({ id, logger, transport, storage, bootstrap, metrics: prometheusMetrics() })
   try {
     await sleep(settings.openAfterMs ?? 0)
     const started = await open(host)

@@ -49,7 +49,7 @@ it('serves Redis clients', async () => {
 
 it('shards by slot with --redis-slots, for all clients and hosts, and keeps that choice', async () => {
   const settings = ['--shards', '4', '--peer-port', String(await freePort())]
-  const first = await hosts.serve(...settings, '--redis-slots')
+  const first = await hosts.serveFirst(...settings, '--redis-slots')
   const port = await redisPort('--id', 'b', '--join', first.clientAddress)
   // One slot, and two shards by the default hash.
   const replies = await talkUntilServed(port, 'MSET k0 v k12773 w\r\nQUIT\r\n')
@@ -57,7 +57,7 @@ it('shards by slot with --redis-slots, for all clients and hosts, and keeps that
   const read = await runCommand('get', 'k12773', '--connect', first.clientAddress)
   expect(read.out.trim()).toBe('w')
   await first.stop()
-  const restarted = await redisPort(...settings)
+  const restarted = await redisPort(...settings, '--no-bootstrap')
   const again = await talkUntilServed(restarted, 'MGET k0 k12773\r\nQUIT\r\n')
   expect(again).toBe('*2\r\n$1\r\nv\r\n$1\r\nw\r\n+OK\r\n')
 })

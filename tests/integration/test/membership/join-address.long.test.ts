@@ -118,7 +118,12 @@ test('over WebSockets, a host is added only at an address where it responds', as
   async function open(id: string, peers: Record<string, string>) {
     const transport = webSockets({ listen: 0, peers })
     const host = await createHost({ id, storage: memoryStorage(), transport })
-    const cluster = await createCluster({ host, consensus, members: ['a'] })
+    if (id === 'a') {
+      const created = await createCluster({ host, consensus, members: ['a'] })
+      await created.admin.placement()
+      await created.close()
+    }
+    const cluster = await createCluster({ host, consensus, members: ['a'], bootstrap: false })
     const close = () => cluster.close().then(() => host.close())
     onTestFinished(close)
     return { cluster, close, address: `ws://127.0.0.1:${transport.port}` }

@@ -79,6 +79,11 @@ describe('a host that cannot join', () => {
       options: ['--replicas', '1'],
     })
     await Promise.all(['a', 'b'].map((id) => cluster.start(id)))
+    await cluster.run('put', 'key', 'value')
+    for (const id of ['a', 'b']) {
+      await cluster.stop(id)
+      await cluster.start(id, ['--no-bootstrap'])
+    }
   })
   afterAll(() => cluster.remove())
 
@@ -136,7 +141,7 @@ describe('a host that cannot join', () => {
     await expect(cluster.start('b', ['--peers', more])).rejects.toThrow(
       /ended \(8\).*its hosts are a, b.* --peers names x: start x with --join/,
     )
-    await cluster.start('b')
+    await cluster.start('b', ['--no-bootstrap'])
   })
 
   it('learns what its damaged file said from the others', async () => {
@@ -147,7 +152,7 @@ describe('a host that cannot join', () => {
     await writeFile(file, before.slice(0, 20))
     await expect(cluster.start('a')).rejects.toThrow(/a\.hosts\.json is damaged/)
     await rm(file)
-    await cluster.start('a')
+    await cluster.start('a', ['--no-bootstrap'])
     await eventually(async () => (await readFile(file, 'utf8')).includes('"m"'))
   })
 })

@@ -6,7 +6,7 @@ import { openStore } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../support/processes.ts'
 
-test('an empty majority of initial members is refused if the remaining host does not list them', async () => {
+test('an empty majority of initial members waits if the remaining host does not list them', async () => {
   const [a = '', b = '', c = ''] = (await freePorts(3)).map((port) => `ws://127.0.0.1:${port}`)
   async function open(id: string, peers: Record<string, string>): Promise<Store> {
     const store = await openStore({
@@ -20,11 +20,8 @@ test('an empty majority of initial members is refused if the remaining host does
     return store
   }
   await open('a', { a })
-  await Promise.all(
-    ['b', 'c'].map((id) =>
-      expect(open(id, { a, b, c }).then(({ kv }) => kv.identity?.decided)).rejects.toThrow(
-        /host a does not list it.*--join/,
-      ),
-    ),
-  )
+  for (const { host } of await Promise.all(['b', 'c'].map((id) => open(id, { a, b, c }))))
+    await expect
+      .poll(() => host.health().reasons[0]?.message)
+      .toMatch(/host a, which does not list it.*--join/)
 })

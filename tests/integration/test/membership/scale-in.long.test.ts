@@ -35,6 +35,11 @@ test('a cluster shrinks below three hosts, and a new disk takes the name of the 
   }
   await Promise.all(['a', 'b'].map((id) => cluster.start(id)))
   await run('put', 'key', 'kept')
+  for (const id of ['a', 'b']) {
+    await expect(cluster.join('c')).rejects.toThrow(`restart host ${id} with --no-bootstrap`)
+    await cluster.stop(id)
+    await cluster.start(id, ['--no-bootstrap'])
+  }
   await grow()
 
   // The host is down, so its disk never records the removal.

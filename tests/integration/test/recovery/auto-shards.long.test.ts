@@ -24,7 +24,6 @@ async function hostsOf(common: Partial<StoreOptions>) {
     await rm(data, { recursive: true, force: true })
   })
   const kv = {
-    bootstrapDelayMs: 0,
     snapshots: { everyEntries: 5, keepEntries: 1 },
     managed: { intervalMs: 30, ranges: { splitBytes: 15_000, mergeAfterMs: 0 } },
   }
@@ -37,7 +36,7 @@ async function hostsOf(common: Partial<StoreOptions>) {
       peers,
       clients: 0,
       consensus,
-      kv,
+      kv: { ...kv, bootstrap: stores.length === 0 },
       host,
       ...common,
       ...own,
@@ -68,6 +67,8 @@ test.each([
   'splits, spreads, recovers and merges with $replicas replicas and state in $state',
   async ({ state, replicas, spread }) => {
     const { data, open } = await hostsOf({ state, replicas })
+    // Only the first start may bootstrap.
+    await (await open('a', { shards: 'auto' })).close()
     const a = await open('a', { shards: 'auto' })
     expect(await layoutOf(a.kv)).toEqual(['a'])
     await fill(a.kv)

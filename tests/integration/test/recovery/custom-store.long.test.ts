@@ -34,7 +34,7 @@ test('drain, replicas, verify, recover, status and forget include a custom store
       clients: 0,
       peers: { [id]: `ws://127.0.0.1:${ports[id === 'a' ? 0 : 1]}` },
       consensus: raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 }),
-      kv: { bootstrapDelayMs: 0, managed: { intervalMs: 50 } },
+      kv: { bootstrap: false, managed: { intervalMs: 50 } },
       host: { logger: silentLogger, drainTimeoutMs: 0 },
       ...own,
     })
@@ -44,6 +44,7 @@ test('drain, replicas, verify, recover, status and forget include a custom store
   const run = (line: string) =>
     runCommand(...line.split(' '), '--connect', stores.at(-1)!.clientAddress!)
 
+  await (await open('a', { kv: {} })).close()
   const a = await open('a')
   await (await openCounter(a)).key('k').add()
   const b = await open('b', { join: a.clientAddress })

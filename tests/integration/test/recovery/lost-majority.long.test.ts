@@ -158,13 +158,13 @@ describe('a shard that was moved to a host, whose log is cut within its catching
     }
     const start = (id: 'a' | 'b'): Promise<Host> => {
       const parts = { transport: network.transport(), storage: storageOf(id) }
-      return createHost({ id, cluster: 'test', drainTimeoutMs: 0, ...parts })
+      return createHost({ id, cluster: 'test', drainTimeoutMs: 0, bootstrap: false, ...parts })
     }
     const shard = () => ({ group: 'g', consensus, snapshots, stateMachine: last() })
     {
       await using b = await start('b')
       await using a = await start('a')
-      const from = await b.createReplica({ ...shard(), members: { voters: ['b'] } })
+      const from = await b.createReplica({ ...shard(), members: { voters: ['b'] }, isNew: true })
       await write(from, 30)
       const to = await a.createReplica(shard())
       await from.changeMembership({ voters: ['a'] }, patient)

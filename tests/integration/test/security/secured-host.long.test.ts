@@ -50,7 +50,7 @@ beforeAll(async () => {
   hosts = await servedHosts()
   await guideCertificates(hosts.directory)
   await writeFile(file('secret'), 'a secret of all hosts\n')
-  a = await hosts.serve(...settings('a'))
+  a = await hosts.serveFirst(...settings('a'))
 })
 afterAll(() => hosts.remove())
 

@@ -22,6 +22,8 @@ export interface ServedHosts {
   readonly directory: string
   /** Starts a host, on free ports if `args` name none; resolves once it accepts clients. */
   serve(...args: string[]): Promise<ServedHost>
+  /** Creates a cluster of one host, and restarts that host with `--no-bootstrap`, so that others can join. */
+  serveFirst(...args: string[]): Promise<ServedHost>
   /** Takes over a process that announces itself as `serve --json` does. */
   adopt(child: ReturnType<typeof startCommand>): Promise<ServedHost>
   /** Kills all hosts and removes the directory. */
@@ -67,6 +69,10 @@ export async function servedHosts(): Promise<ServedHosts> {
         ...args,
       )
       return adopt(child)
+    },
+    async serveFirst(...args) {
+      await (await this.serve(...args)).stop()
+      return this.serve(...args, '--no-bootstrap')
     },
     remove: () => temporary.remove(),
   }

@@ -22,6 +22,7 @@ test('the first host of a store finds the others after it has lost its disk', as
   try {
     const { admin } = cluster.kv('a')
     await cluster.kv('a').put('k', 'v')
+    cluster.withoutBootstrap.add('a')
     for (const id of spare) {
       await cluster.start(id)
       await admin.join(id)

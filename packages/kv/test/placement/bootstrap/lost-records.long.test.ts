@@ -69,6 +69,7 @@ async function grown(options: ClusterOptions = {}): Promise<TestCluster> {
   const cluster = await testCluster({ hosts: ['a'], spare: ['b', 'c'], kv, ...options })
   await cluster.kv('a').put('k', 'v', patient)
   await recorded(cluster, 'a', 'whole')
+  cluster.withoutBootstrap.add('a')
   for (const id of ['b', 'c']) await (await cluster.start(id)).kv.admin.join(id, patient)
   await eventually(async () => {
     const { shards, map } = await cluster.kv('a').admin.placement()

@@ -92,6 +92,7 @@ async function operate(
   steps: (operator: Operator) => Promise<void>,
 ): Promise<void> {
   const lines: string[] = []
+  const started = new Set<string>()
   const warn = (fields: object, message: string): void => {
     if ('move' in fields) lines.push(`${String(fields.move)}: ${message}`)
   }
@@ -107,6 +108,8 @@ async function operate(
     lagEntriesMax: 64,
     balanceLeaders: true,
     loggerOf: () => logger,
+    optionsOf: (id) => ({ bootstrap: options.members.length > 2 || !started.has(id) }),
+    onStart: (kv) => void started.add(kv.host),
     ...options,
   })
   const { cluster, hosts } = store
@@ -139,6 +142,8 @@ describe.each(sampledCases(algorithms))(`$name, SOAK_SEED=${seed}`, (algorithm) 
     operate({ algorithm, members: ['a'], spares: FIVE.slice(1) }, async (operator) => {
       const { client } = operator
       await client.put('first', 'kept', patient)
+      // The restart disables the bootstrap.
+      await operator.restart('a')
       await operator.add('b', 'c')
       expect(await operator.sized(3, 3)).toBe(1)
       await operator.add('d', 'e')
