@@ -208,6 +208,14 @@ export interface ReadOptions extends CallOptions {
    * @defaultValue `false`
    */
   readonly follow?: boolean | undefined
+  /**
+   * Whether to continue although compaction has removed tombstones that the reader has not seen.
+   *
+   * Set it to look at records from an offset, if you keep no state that was built from earlier records.
+   *
+   * @defaultValue `false`
+   */
+  readonly allowMissedDeletions?: boolean | undefined
 }
 
 /** The offset range and size of a partition. */
@@ -474,6 +482,8 @@ export interface Log extends Closeable {
    * @param partition Partition number, from 0.
    * @throws `COMPACTED` if retention has deleted the next record. `details.first` is the first
    * retained offset.
+   * @throws `COMPACTED` with `details.reason` `'missed-deletion'` if compaction has removed a
+   * tombstone that the reader needs. Discard what you have read, and read from the start.
    * @throws `INVALID_ARGUMENT` if the offset is beyond the end of the partition.
    * @throws `STORAGE_CORRUPT` if the only replica is damaged.
    */

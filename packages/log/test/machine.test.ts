@@ -152,6 +152,20 @@ describe('a partition on disk', () => {
     expect(await latest(machine)).toEqual(latestAt(20))
   })
 
+  it('remembers its removed tombstones after a restart, and passes them on in a snapshot', async () => {
+    const fs = crashFs()
+    const machine = await open(fs)
+    const tombstone = new ByteWriter()
+    writeRecord(tombstone, { key: encodeUtf8('gone'), value: null })
+    const payload = pack({ ...append, producer: 'other' }, tombstone.finish())
+    await machine.apply([{ index: 1, payload }, ...commands.slice(1)])
+    for (const nowMs of [0, 1e9]) await machine.clean(nowMs, signal)
+    const copy = await open(crashFs())
+    await copy.restore(machine.snapshot())
+    for (const each of [await open(fs), copy])
+      expect(await each.read(({ dropped }) => dropped)).toBe(1)
+  })
+
   it('compacts in several passes if the keys exceed their memory', async () => {
     const store = new SegmentFiles(simFiles({ fs: crashFs(), pace: instant }), '')
     const input = new SegmentWriter(store, 50)

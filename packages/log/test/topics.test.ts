@@ -2,6 +2,7 @@
 import { all, text, values } from '@quorate/test-support/log/records'
 import { describe, expect, it, vi } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
+import type { ReadOptions } from '../src/index.ts'
 import { Condition } from '../src/tasks.ts'
 import { numbered, pack, unpackReply } from '../src/wire/message.ts'
 import { POLL_MS } from '../src/wire/requests.ts'
@@ -176,6 +177,46 @@ describe('a topic', () => {
       expect(await kept()).toBe('1b,3a,4c,5d,6e')
       await pass(2_500)
       expect(await kept()).toBe('1b,3a,5d,6e')
+    }))
+
+  it('fails a reader that has lost a tombstone, but not a new reader or a group', () =>
+    simulated(one, async ({ log, pass }) => {
+      await log.createTopic('t', { compact: true, segmentBytes: 1_024, tombstoneMs: 2_000 })
+      // Each large record ends a page.
+      const large = 'x'.repeat(300_000)
+      await log.append('t', [{ key: 'a', value: large }])
+      await log.append('t', [{ key: 'b', value: large }])
+      const slow = log.read('t', 0, { follow: true })[Symbol.asyncIterator]()
+      await slow.next()
+      await log.resetGroup('t', 'g', { to: 1 })
+      await log.append('t', [{ key: 'a', value: null }])
+      for (const key of 'cde') await log.append('t', [{ key, value: large }])
+      const offsets = async (options?: ReadOptions): Promise<readonly number[]> =>
+        (await all(log.read('t', 0, options))).map(({ offset }) => offset)
+      await pass(8_000)
+      expect(await offsets({ from: 1 })).toEqual([1, 2, 3, 4, 5])
+      await log.deleteGroup('t', 'g')
+      await pass(8_000)
+      const missed = { code: 'COMPACTED', details: { reason: 'missed-deletion' } }
+      await expect(slow.next()).rejects.toMatchObject(missed)
+      await expect(offsets({ from: 2 })).rejects.toMatchObject(missed)
+      for (const options of [{}, { from: 0 }, { from: 1, allowMissedDeletions: true }])
+        expect(await offsets(options)).toEqual([1, 3, 4, 5])
+      expect(await offsets({ from: 3 })).toEqual([3, 4, 5])
+    }))
+
+  it('gives a read without follow a key that compaction has moved beyond its end', () =>
+    simulated(one, async ({ log, pass }) => {
+      await log.createTopic('t', { compact: true, segmentBytes: 1_024 })
+      const append = (key: string) => log.append('t', [{ key, value: 'x'.repeat(300_000) }])
+      for (const key of 'ab') await append(key)
+      const keys: string[] = []
+      for await (const { key } of log.read('t', 0)) {
+        if (keys.push(text(key)) > 1) continue
+        for (const later of 'bcde') await append(later)
+        await pass(4_000)
+      }
+      expect(keys).toContain('b')
     }))
 
   it('continues after its disk was full, and reports a damaged segment', () =>

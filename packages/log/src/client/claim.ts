@@ -5,7 +5,7 @@ import type { BatchHandler, ConsumeOptions, StoredRecord } from '../log.ts'
 import type { Scope } from '../tasks.ts'
 import { ignore, until } from '../tasks.ts'
 import type { Grant, Member } from '../wire/requests.ts'
-import { fetchPage } from './reader.ts'
+import { DeletionCheck, fetchPage } from './reader.ts'
 import type { LogCalls } from './log-calls.ts'
 
 export const BACKOFF_MS_MAX = 30_000
@@ -121,6 +121,8 @@ export class Claim {
     const { calls, batch } = this.#context
     const { topic, topicName, partition, group } = this.#member
     const { fence, lease, reading } = tenure
+    // Replicas keep the tombstones that a group has not reached, but one may have compacted before the group existed.
+    const deletions = new DeletionCheck(false)
     let skipped = 0
     for (let offset = from; !reading.signal.aborted;) {
       const page = await fetchPage(
@@ -129,6 +131,7 @@ export class Claim {
         true,
         reading.signal,
       )
+      deletions.check(this.#member, page)
       skipped += page.start - offset
       offset = page.start
       for (let at = 0; offset < page.end && !reading.signal.aborted; at += batch) {

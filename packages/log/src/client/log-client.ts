@@ -107,7 +107,7 @@ export class LogClient extends Resource implements Log {
 
   read(topic: string, partition: number, options: ReadOptions = {}): AsyncIterable<StoredRecord> {
     checkTopicName(topic)
-    rejectUnknownOptions(options, [...CALL, 'from', 'follow'], 'read')
+    rejectUnknownOptions(options, [...CALL, 'from', 'follow', 'allowMissedDeletions'], 'read')
     return readPartition(this.#calls, topic, partition, options)
   }
 

@@ -16,6 +16,8 @@ export interface Cleaned {
   readonly offset: number
   /** Tombstones before an offset have survived a pass at this time. */
   readonly tombstones?: { readonly offset: number; readonly sinceMs: number } | undefined
+  /** The offset after the last tombstone that was removed. */
+  readonly dropped?: number | undefined
 }
 
 export interface Pass {
@@ -24,6 +26,8 @@ export interface Pass {
   readonly cleaned: Cleaned
   readonly nowMs: number
   readonly tombstoneMs: number
+  /** The lowest offset of a consumer group. Tombstones from there on stay, however old. */
+  readonly consumed?: number
   readonly signal: AbortSignal
   readonly keysBytesMax?: number
 }
@@ -78,13 +82,18 @@ export async function compact(
   const replaced = pass.segments.filter((_, at) => (pass.segments[at - 1]?.end ?? 0) < end)
   const expired = horizon(pass)
   let tombstones = expired > 0 ? undefined : pass.cleaned.tombstones
+  let { dropped } = pass.cleaned
   for await (const batch of store.scan(replaced, { offset: 0 })) {
     pass.signal.throwIfAborted()
     const kept = new ByteWriter()
     let next = batch.base
     for (const record of recordsOf(batch)) {
       const { key, value, offset } = record
-      if ((latest.get(nameOf(key)) ?? 0) > offset || (value === null && offset < expired)) continue
+      if ((latest.get(nameOf(key)) ?? 0) > offset) continue
+      if (value === null && offset < expired && offset < (pass.consumed ?? Infinity)) {
+        dropped = Math.max(dropped ?? 0, offset + 1)
+        continue
+      }
       if (value === null && offset < end) tombstones ??= { offset: end, sinceMs: pass.nowMs }
       writeRecord(kept, record, offset - next)
       next = offset + 1
@@ -92,5 +101,5 @@ export async function compact(
     if (kept.length > 0) await output.add(makeBatch({ ...batch, records: kept.view() }))
   }
   await output.sync()
-  return { replaced, cleaned: { offset: end, tombstones } }
+  return { replaced, cleaned: { offset: end, tombstones, dropped } }
 }

@@ -28,12 +28,17 @@ interface Manifest {
   readonly cleaned: Cleaned
 }
 
+/** The first block of a snapshot. Release 0.8.0 neither writes nor reads `dropped`. */
+type SnapshotHead = SavedState & Pick<Cleaned, 'dropped'>
+
 /** The records of a partition at one moment. */
 export interface View {
   readonly first: number
   readonly next: number
   /** Only records before this offset have replaced others in a compaction. */
   readonly cleaned: number
+  /** The offset after the last tombstone that compaction has removed. */
+  readonly dropped: number | undefined
   readonly segments: readonly Segment[]
   scan(start: Start): AsyncGenerator<Batch>
 }
@@ -152,7 +157,8 @@ export class PartitionMachine implements DurableStateMachine {
     this.#unpinSnapshot?.()
     const view = this.#view()
     const unpin = (this.#unpinSnapshot = this.#store.pin(view.segments))
-    let parts = [makeBlock(pack(this.state.save(), EMPTY, this.#version))]
+    const head: SnapshotHead = { ...this.state.save(), dropped: view.dropped }
+    let parts = [makeBlock(pack(head, EMPTY, this.#version))]
     const drain = (): Promise<void> => this.#change(() => this.#writer.drain())
     return (async function* () {
       try {
@@ -183,15 +189,16 @@ export class PartitionMachine implements DurableStateMachine {
       this.state = new PartitionState()
       this.#cleaned = { offset: 0 }
       await this.#save()
-      let saved: SavedState | undefined
+      let saved: SnapshotHead | undefined
       for await (const block of blocksOf(chunks, 'a snapshot')) {
         if (saved === undefined)
-          saved = unpack<SavedState>(contentOf(block), undefined, EVICTING_VERSION).head
+          saved = unpack<SnapshotHead>(contentOf(block), undefined, EVICTING_VERSION).head
         else await this.#writer.add(readBatch(block))
       }
       if (saved === undefined) throw damaged('a snapshot')
       await this.#writer.drain()
       this.state = new PartitionState(saved)
+      this.#cleaned = { offset: 0, dropped: saved.dropped }
     }, true)
   }
 
@@ -245,6 +252,7 @@ export class PartitionMachine implements DurableStateMachine {
       cleaned: this.#cleaned,
       nowMs,
       tombstoneMs,
+      consumed: Math.min(...Array.from(state.groups.values(), ({ offset }) => offset)),
       signal,
     }
     if (!isDue(pass)) return
@@ -279,6 +287,7 @@ export class PartitionMachine implements DurableStateMachine {
       first,
       next,
       cleaned: this.#cleaned.offset,
+      dropped: this.#cleaned.dropped,
       segments,
       scan: (start) => this.#store.scan(segments, start),
     }

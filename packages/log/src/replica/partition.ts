@@ -282,7 +282,7 @@ function countRecords(records: Uint8Array, { compact }: TopicSettings): number {
 }
 
 async function page(view: View, offset: number, memory: PoolShare): Promise<Uint8Array> {
-  const { first, next, cleaned } = view
+  const { first, next, cleaned, dropped } = view
   const details = { first, next }
   if (offset < first)
     throw new QuorateError(
@@ -302,9 +302,9 @@ async function page(view: View, offset: number, memory: PoolShare): Promise<Uint
     chargeResponse(memory, bytes.length)
     parts.push(bytes)
     size += bytes.length
-    if (size >= PAGE_BYTES) return pack({ end, cleaned }, concat(parts))
+    if (size >= PAGE_BYTES) return pack({ end, cleaned, dropped }, concat(parts))
   }
-  return pack({ end: next, cleaned }, concat(parts))
+  return pack({ end: next, cleaned, dropped }, concat(parts))
 }
 
 /** The first retained offset at or after a time. */

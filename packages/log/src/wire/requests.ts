@@ -142,8 +142,11 @@ export interface Replies extends Record<keyof Requests, object> {
   scrub: { readonly end?: number | undefined }
   topics: { readonly topics: readonly Topic[] }
   append: { readonly offset: number }
-  /** The body has batches, with all records from the requested offset up to `end`. Compaction has seen those before `cleaned`. */
-  fetch: { readonly end: number; readonly cleaned?: number }
+  /**
+   * The body has batches, with all records from the requested offset up to `end`. Compaction has seen those before
+   * `cleaned`, and has removed no tombstone from `dropped` on.
+   */
+  fetch: { readonly end: number; readonly cleaned?: number; readonly dropped?: number }
   seek: { readonly offset: number }
   offsets: { readonly first: number; readonly next: number; readonly bytes: number }
   lag: { readonly committed?: number | undefined; readonly behind: number }

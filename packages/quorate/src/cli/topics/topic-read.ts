@@ -31,6 +31,7 @@ interface TopicReadOptions extends ClientOptions {
   readonly from?: number | 'first' | 'next'
   readonly since?: number
   readonly follow?: true
+  readonly allowMissedDeletions?: true
   readonly count?: number
   readonly group?: string
   readonly values?: true
@@ -47,6 +48,10 @@ export function addRead(command: Command): void {
         .conflicts('from'),
     )
     .option('--follow', 'wait for new records, until ctrl-C')
+    .option(
+      '--allow-missed-deletions',
+      'continue although compaction has removed unread tombstones',
+    )
     .option('--count <count>', 'exit after this many records', integer(1, Number.MAX_SAFE_INTEGER))
     .addOption(
       new Option(
@@ -59,7 +64,8 @@ export function addRead(command: Command): void {
       'after',
       `
 A line has the partition, offset, key and value, separated by tabs; a tombstone has no value. Records of one
-partition are in order. Exit code 10, with COMPACTED, means that retention has deleted the next record.`,
+partition are in order. Exit code 10, with COMPACTED, means that retention has deleted the next record,
+or that compaction has removed an unread tombstone.`,
     )
     .action((name: string, options: TopicReadOptions) =>
       withTopics(options, name, async (log) => {
@@ -83,7 +89,7 @@ async function read(
   options: TopicReadOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { partition, since, follow, timeout: timeoutMs } = options
+  const { partition, since, follow, allowMissedDeletions, timeout: timeoutMs } = options
   const from: ReadOptions['from'] = since === undefined ? options.from : { timeMs: since }
   const extents =
     partition === undefined ? await log.offsets(name, { timeoutMs, signal }) : [{ partition }]
@@ -97,10 +103,10 @@ async function read(
     const records =
       follow === true
         ? retryStart(
-            () => log.read(name, one, { from, follow, signal }),
+            () => log.read(name, one, { from, follow, allowMissedDeletions, signal }),
             AbortSignal.timeout(timeoutMs),
           )
-        : log.read(name, one, { from, signal, timeoutMs })
+        : log.read(name, one, { from, allowMissedDeletions, signal, timeoutMs })
     for await (const record of records) {
       if (left === 0) return
       left--
