@@ -93,6 +93,18 @@ it('aborts a transaction whose watched key of another shard changed earlier in t
   expect(replies.slice(-2)).toEqual(['*-1', '$-1'])
 })
 
+it('aborts a transaction whose watched key was created and deleted, but not for other keys', async () => {
+  const client = await connect()
+  const execAfter = async (changed: string): Promise<unknown> => {
+    await client.send('WATCH', a, b)
+    await store.kv.put(changed, '1')
+    await store.kv.delete(changed)
+    return (await sendLines(client, 'MULTI', 'INCR done', 'EXEC')).at(-1)
+  }
+  expect([await execAfter(a), await execAfter(b)]).toEqual(['*-1', '*-1'])
+  expect(await execAfter('other')).toEqual([':1'])
+})
+
 it('deletes nothing if one key is invalid, and more keys than a transaction holds in steps', async () => {
   const client = await connect()
   await client.send('MSET', a, '1', b, '1')

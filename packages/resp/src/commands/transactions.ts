@@ -91,15 +91,17 @@ async function watch(session: Session, args: Arguments): Promise<Reply> {
     return new Failure(`ERR a connection watches at most ${WATCHED_MAX} keys: use UNWATCH`)
   }
   const own = keys.map((key) => Buffer.from(key))
-  const entries = await kv.getMany(own, {
-    timeoutMs: lanes.context.timeoutMs,
-    signal: users.untilNeeded,
-  })
+  const options = { timeoutMs: lanes.context.timeoutMs, signal: users.untilNeeded }
+  const entries = await kv.getMany(own, options)
+  const absent = own.filter((_, at) => entries[at] === undefined)
+  const wasWritten =
+    absent.length > 0 ? await lanes.context.kv.trackWrites?.(absent, options) : undefined
   const watched = new Map(session.watched as Watched | undefined)
   for (const [at, key] of own.entries()) {
     // The first look counts where a key is watched again.
     if (watched.has(keyName(key))) continue
-    watched.set(keyName(key), { key, version: entries[at]?.version ?? 0 })
+    const version = entries[at]?.version ?? 0
+    watched.set(keyName(key), { key, version, wasWritten: version === 0 ? wasWritten : undefined })
   }
   session.watched = watched
   return ok

@@ -9,7 +9,7 @@ import { replyOf } from './failures.ts'
 import { View, keyName } from './view.ts'
 import type { Source } from './view.ts'
 import { kindOf, shardOfRun } from './work.ts'
-import type { DataCall, Outcome, Run, Unit, WorkContext } from './work.ts'
+import type { DataCall, Outcome, Run, Unit, Watched, WorkContext } from './work.ts'
 
 /** One execution of runs. */
 export class Batch {
@@ -163,10 +163,7 @@ export class Batch {
   async #apply(units: readonly Unit[], view: View): Promise<Outcome[]> {
     const outcomes: Outcome[] = []
     for (const { calls, watched } of units) {
-      if (
-        watched &&
-        [...watched.values()].some(({ key, version }) => view.versionOf(key) !== version)
-      ) {
+      if (watched && watched.size > 0 && (await this.#hasChanged(watched, view))) {
         outcomes.push(noList)
         continue
       }
@@ -183,6 +180,13 @@ export class Batch {
       outcomes.push(replies)
     }
     return outcomes
+  }
+
+  async #hasChanged(watched: Watched, view: View): Promise<boolean> {
+    const keys = [...watched.values()]
+    if (keys.some(({ key, version }) => view.versionOf(key) !== version)) return true
+    const checks = new Set(keys.flatMap(({ wasWritten }) => wasWritten ?? []))
+    return (await Promise.all([...checks].map((check) => check(this.#options())))).includes(true)
   }
 
   async #load(units: readonly Unit[], tx?: KvTransaction): Promise<View> {

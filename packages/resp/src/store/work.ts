@@ -1,5 +1,5 @@
 // The units in which commands reach the store: a call, an atomic unit of calls, and a run of units in order.
-import type { Clock, FairPool, Logger } from '@quorate/core'
+import type { CallOptions, Clock, FairPool, Logger } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
 import type { Consistency, EmbeddedKv, KvView, ServiceAccess } from '@quorate/kv'
 import type { DataCommand } from '../commands/command.ts'
@@ -22,8 +22,16 @@ export interface ScriptCall extends Omit<DataCall, 'command'> {
 
 export type Call = DataCall | ScriptCall
 
-/** The versions that keys had when they were watched, by name; 0: absent. */
-export type Watched = ReadonlyMap<string, { readonly key: Buffer; readonly version: number }>
+interface WatchedKey {
+  readonly key: Buffer
+  /** The version that the key had when it was watched; 0: absent. */
+  readonly version: number
+  /** Shared by the absent keys of one `WATCH`, whose versions cannot show that they were created and deleted. */
+  readonly wasWritten?: ((options: CallOptions) => Promise<boolean>) | undefined
+}
+
+/** The watched keys, by name. */
+export type Watched = ReadonlyMap<string, WatchedKey>
 
 /** A reply for each call, `noList` if a watched key has changed, or the error of the store. */
 export type Outcome = readonly Reply[] | typeof noList | Failure
