@@ -95,6 +95,7 @@ describe('the backup section', () => {
 })
 
 describe('older metadata', () => {
+  const asBlobStore: object = { [Symbol.for('quorate.writesBlobMetadata')]: true }
   const of010 = (entry: KvEntry): boolean => !/\/(epoch|accepted)$/.test(entry.keyText())
 
   it.each(['imported', 'restored from 0.1.0', 'recovered'])(
@@ -107,15 +108,15 @@ describe('older metadata', () => {
       const copy = await world.run(all(kv.scan()))
       await world.put('new', 'new')
       if (how === 'recovered') {
-        await world.run(kv.delete('blobs/default/name/new'))
+        await world.run(kv.deleteRange({ prefix: 'blobs/default/name/new' }))
         for (const { identity } of world.ids.map((id) => world.kv(id))) {
           const status = { ...identity!.status(), recoveryId: 'r1' }
           vi.spyOn(identity!, 'status').mockReturnValue(status)
         }
       } else {
-        await world.run(kv.deleteRange({ prefix: 'blobs/' }))
+        await world.run(kv.deleteRange({ prefix: 'blobs/default/' }))
         for (const { key, value } of how === 'imported' ? copy : copy.filter(of010))
-          await world.run(kv.put(key, value))
+          await world.run(kv.put(key, value, asBlobStore))
       }
       for (const id of world.ids) await world.reopen(id)
       await world.collect()

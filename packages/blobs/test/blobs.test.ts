@@ -173,17 +173,28 @@ describe('blobs', () => {
     }
   })
 
+  it('keeps its blobs when an application deletes all keys', async () => {
+    using world = await startWorld(alone)
+    await world.put('f', 'precious')
+    await world.run(world.kv().deleteRange({ start: '' }))
+    const deletion = world.kv().delete('blobs/default/name/f')
+    expect(await world.run(codeOf(deletion))).toBe('INVALID_ARGUMENT')
+    await world.collect()
+    expect(await world.run(world.on('a').stat('f'))).toMatchObject({ sizeBytes: 8 })
+  })
+
   it('deletes no block on the word of missing, foreign or unreadable metadata', async () => {
     using world = await startWorld(alone)
     await world.put('f', 'precious')
-    await world.run(world.kv().put('blobs/default/name/f', '{}'))
+    const asBlobStore: object = { [Symbol.for('quorate.writesBlobMetadata')]: true }
+    await world.run(world.kv().put('blobs/default/name/f', '{}', asBlobStore))
     expect(await codeOf(world.collect())).toBe('MALFORMED')
-    await world.run(world.kv().deleteRange({ prefix: 'blobs/' }))
+    await world.run(world.kv().deleteRange({ prefix: 'blobs/default/' }))
     expect(await codeOf(world.maintain())).toBe('CLUSTER_MISMATCH')
     expect(await codeOf(world.reopen('a'))).toBe('CLUSTER_MISMATCH')
     await world.reopen('a', { directory: '/other' })
     expect(await codeOf(world.reopen('a'))).toBe('CLUSTER_MISMATCH')
-    await world.run(world.kv().put('blobs/default/store', '{"format":2}'))
+    await world.run(world.kv().put('blobs/default/store', '{"format":2}', asBlobStore))
     expect(await codeOf(world.reopen('a'))).toBe('STORAGE_VERSION_MISMATCH')
     world.disk('a').unlink('/blobs/IDENTITY')
     expect(await codeOf(world.reopen('a'))).toBe('STORAGE_CORRUPT')

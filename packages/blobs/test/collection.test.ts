@@ -104,7 +104,10 @@ describe('garbage collection', () => {
         (await world.run(world.kv().get('blobs/default/store')))!.text(),
       ) as object
       const hosts = world.ids.map((id) => ({ id, weight: Number(id === owner) }))
-      await world.run(world.kv().put('blobs/default/store', JSON.stringify({ ...record, hosts })))
+      const asBlobStore: object = { [Symbol.for('quorate.writesBlobMetadata')]: true }
+      await world.run(
+        world.kv().put('blobs/default/store', JSON.stringify({ ...record, hosts }), asBlobStore),
+      )
     }
     const held = []
     for (const [id, other] of [

@@ -36,6 +36,32 @@ describe.each([false, true])('with sorted ranges: %s', (ranged) => {
     expect(log.toSorted()).toEqual(['a=1', 'b=2', 'c=3'])
   })
 
+  test('a read of watched keys waits for the start, so that the watch has every later write', async () => {
+    const store = await new TwoShards(ranged).fill('w/a', 'x')
+    const view = store.kv.at('w/')
+    store.instead = ({ kind }) =>
+      kind === 'watch' ? refusal('UNAVAILABLE', { retryable: true }) : undefined
+    view.watch()
+    const reads = [
+      view.get('a'),
+      view.getMany(['a']),
+      view.page(),
+      view.count(),
+      store.kv.scan()[Symbol.asyncIterator]().next(),
+      view.atomically((tx) => tx.get('a')),
+      view.atomically((tx) => tx.scan()[Symbol.asyncIterator]().next()),
+    ].map((read: Promise<unknown>) => outcomeOf(read))
+    await store.kv.get('x')
+    await store.kv.count({ prefix: 'x' })
+    await store.kv.count({ end: 'w/' })
+    await view.get('a', { consistency: 'local' })
+    await settled()
+    expect(reads.map(({ state }) => state)).toEqual(reads.map(() => 'waits'))
+    store.instead = () => undefined
+    await store.pass(500)
+    expect(reads.map(({ state }) => state)).toEqual(reads.map(() => 'done'))
+  })
+
   test('initial values are followed by each later change once, and onStart follows the last existing key', async () => {
     const view = (await new TwoShards(ranged).fill('w/a', 'w/b', 'w/c', 'x')).kv.at(
       'w/',
