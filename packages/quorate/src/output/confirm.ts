@@ -1,8 +1,9 @@
-// Asks on a terminal before a command destroys data. Scripts are never asked.
+// Asks on a terminal before a command destroys data. Scripts are never asked, and replace no file unless told to.
 import { openSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { ReadStream } from 'node:tty'
+import type { Command } from 'commander'
 import { CommandEnd } from '../process/exit-codes.ts'
 import { counted, printNote, printPrompt } from './report.ts'
 import type { OutputOptions } from './report.ts'
@@ -47,15 +48,27 @@ function controllingTerminal(): ReadStream | undefined {
   }
 }
 
+/** Adds the options that {@link confirmReplacing} reads. */
+export function withOverwrite(command: Command): Command {
+  return command
+    .option('--overwrite', 'replace an existing file')
+    .option('--yes', 'the same as --overwrite')
+}
+
 /**
  * Asks before a file with content is replaced.
  *
- * @throws CommandEnd `conflict` if the answer is no
+ * @throws CommandEnd `conflict` if the answer is no, or if nobody can be asked
  */
-export async function confirmReplacing(options: ConfirmOptions, path: string): Promise<void> {
+export async function confirmReplacing(
+  options: ConfirmOptions & { readonly overwrite?: true },
+  path: string,
+): Promise<void> {
+  if (options.overwrite === true) return
   const found = path === '-' ? undefined : await stat(path).catch(() => undefined)
   if (found?.isFile() !== true || found.size === 0) return
   const question = `Replace ${path} (${counted(found.size, 'byte')}, modified ${found.mtime.toISOString()})?`
-  if ((await confirm(options, question)) === false)
-    throw new CommandEnd('conflict', `${path} was not replaced`)
+  if ((await confirm(options, question)) === true) return
+  const message = `${path} exists, and was not replaced: choose another name, or add --overwrite`
+  throw new CommandEnd('conflict', message)
 }

@@ -70,7 +70,7 @@ it('blob put and get copy a file of several blocks, and failures change nothing'
   expect(await run('blob', 'put', '..', source, '--if-version', '0')).toMatchObject({ code: 4 })
   expect(await run('blob', 'put', '..', data)).toMatchObject({ code: 2 })
   expect(await run('blob', 'get', '..', copy)).toMatchObject({ code: 0 })
-  expect(await run('blob', 'get', 'absent', copy)).toMatchObject({ code: 3 })
+  expect(await run('blob', 'get', 'absent', copy, '--overwrite')).toMatchObject({ code: 3 })
   expect((await readFile(copy)).equals(content)).toBe(true)
   expect((await run('blob', 'stat', '..')).out).toContain('video/mp4')
   expect(await run('blob', 'delete', '..')).toMatchObject({ code: 0 })

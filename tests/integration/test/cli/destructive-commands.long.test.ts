@@ -97,6 +97,32 @@ it('restore --dry-run verifies a file without a cluster', async () => {
   expect((await verify()).code).toBe(9)
 })
 
+it('commands in a script replace a file only with --overwrite', async () => {
+  await store.blobs.put('logo', 'new')
+  for (const command of [['backup'], ['export'], ['blob', 'get', 'logo']]) {
+    await writeFile(file, 'older')
+    const refusal = { code: 4, err: expect.stringContaining('add --overwrite') }
+    expect(await quorate(...command, file)).toMatchObject(refusal)
+    expect(await readFile(file, 'utf8')).toBe('older')
+    expect((await quorate(...command, file, '--overwrite')).code).toBe(0)
+    expect(await readFile(file, 'utf8')).not.toBe('older')
+  }
+})
+
+it('import skips the metadata of an existing blob store, and otherwise writes all of it', async () => {
+  await store.blobs.put('logo', 'old')
+  await quorate('export', file)
+  await store.blobs.put('logo', 'newer')
+  await store.kv.put('config/mode', 'new')
+  const warned = { code: 0, err: expect.stringContaining('blobs/default/ are skipped') }
+  expect(await quorate('import', file)).toMatchObject(warned)
+  expect([await mode(), (await store.blobs.stat('logo'))?.sizeBytes]).toEqual(['old', 5])
+  const lines = (await readFile(file, 'utf8')).trim().split('\n').toReversed()
+  await writeFile(file, lines.join('\n').replaceAll('blobs/default/', 'blobs/copy/'))
+  expect(await quorate('import', file, '--in-flight', '1')).toMatchObject({ code: 0 })
+  expect(await store.kv.count({ prefix: 'blobs/copy/' })).toBe(lines.length - 1)
+})
+
 // The terminal comes from `script` of util-linux.
 it.skipIf(lacksScript)(
   'commands ask on a terminal before they replace a file or data',

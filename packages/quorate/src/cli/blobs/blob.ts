@@ -15,7 +15,7 @@ import {
   terminalText,
   writeLine,
 } from '../../output/report.ts'
-import { confirmReplacing } from '../../output/confirm.ts'
+import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -43,10 +43,9 @@ export function addBlob(program: Command): void {
     .option('--type <type>', 'the media type, such as image/png', mediaType)
     .addOption(ifVersionOption())
     .action(put)
-  add('get', 'download a blob; exit code 3 if there is none')
+  withOverwrite(add('get', 'download a blob; exit code 3 if there is none'))
     .argument('<name>')
     .argument('[file]', 'the file to write; "-": standard output', '-')
-    .option('--yes', 'replace an existing file without asking')
     .action(get)
   add('stat', 'describe a blob; exit code 3 if there is none').argument('<name>').action(stat)
   add('list', 'print the name, size and modification time of each blob')

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { Option } from 'commander'
 import type { BackupProgress } from '@quorate/kv'
-import { confirmReplacing } from '../../output/confirm.ts'
+import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
 import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
@@ -20,13 +20,12 @@ interface BackupFlags extends ClientOptions {
 
 export function addBackup(program: Command): void {
   withClient(
-    program.command('backup').description('back up a running cluster to a file'),
+    withOverwrite(program.command('backup')).description('back up a running cluster to a file'),
     TIMEOUT_MS,
   )
     .argument('<file>', 'the file; "-" is standard output')
     .option('--skip <sections>', 'leave out sections, such as topics,blobs', addNames)
     .option('--no-compress', 'do not compress; faster for data that is already compressed')
-    .option('--yes', 'replace an existing file without asking')
     .addHelpText(
       'after',
       `

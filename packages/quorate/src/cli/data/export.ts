@@ -4,7 +4,7 @@ import { kindsWithData } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import { entryAsJson, scanned } from '../../json/scanned.ts'
-import { confirmReplacing } from '../../output/confirm.ts'
+import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
 import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
@@ -17,14 +17,13 @@ const CHECK_MS = 5_000
 
 export function addExport(program: Command): void {
   withClient(
-    withTuples(program.command('export'), '--prefix').description(
+    withTuples(withOverwrite(program.command('export')), '--prefix').description(
       'write keys and values to an NDJSON file',
     ),
     60_000,
   )
     .argument('<file>', 'the file; "-" is standard output')
     .option('--prefix <prefix>', 'only keys with this prefix')
-    .option('--yes', 'replace an existing file without asking')
     .addHelpText(
       'after',
       `

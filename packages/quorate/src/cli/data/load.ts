@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { Option } from 'commander'
 import type { BasicKv } from '@quorate/kv'
 import { openSource } from '../../import/files/open-source.ts'
+import { withoutLiveBlobs } from '../../import/load/blob-metadata.ts'
 import { compileEntry, fieldsOfEntries } from '../../import/load/entries.ts'
 import type { EntryOptions } from '../../import/load/entries.ts'
 import { RepeatedKeys } from '../../import/load/repeated-keys.ts'
@@ -78,7 +79,17 @@ early prints the value of --from that continues it.`,
   )
     .argument('<file>', 'the file; "-" is standard input')
     .action((file: string, options: GoOnOptions) =>
-      run(file, { ...options, format: 'ndjson' }, { key: '{key}', value: 'value', ttl: 'ttlMs' }),
+      run(
+        file,
+        { ...options, format: 'ndjson' },
+        { key: '{key}', value: 'value', ttl: 'ttlMs' },
+        (store) =>
+          withoutLiveBlobs(store, (prefix) =>
+            printNote(
+              `warning: the keys under ${prefix} are skipped, because the cluster's blob store uses them; restore blobs from a backup`,
+            ),
+          ),
+      ),
     )
 }
 
@@ -86,6 +97,7 @@ async function run(
   path: string,
   options: GoOnOptions & FileOptions,
   entries: EntryOptions,
+  targetOf = (store: Pick<BasicKv, 'put'>): Pick<BasicKv, 'put'> => store,
 ): Promise<void> {
   const entryOf = compileEntry(entries)
   const source = await openSource(path)
@@ -94,7 +106,7 @@ async function run(
   const started = performance.now()
   const repeated = new RepeatedKeys()
   const load = (store: Pick<BasicKv, 'put'>): Promise<LoadProgress> =>
-    runLoad(store, source, {
+    runLoad(targetOf(store), source, {
       entryOf(record) {
         const entry = entryOf(record)
         repeated.add(entry.key)

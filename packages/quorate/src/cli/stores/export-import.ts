@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { RECORD_BYTES_MAX } from '@quorate/cluster/internal'
 import { openSource } from '../../import/files/open-source.ts'
 import { withRereadable } from '../../import/files/rereadable.ts'
-import { confirmReplacing } from '../../output/confirm.ts'
+import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { shownKey } from '../../output/keys.ts'
 import { createProgress, timeLeft } from '../../output/progress.ts'
 import { counted, printNote, printResult, writeEscapedLine } from '../../output/report.ts'
@@ -31,13 +31,12 @@ interface ImportFlags extends TransferFlags {
 }
 
 export function addExportAndImport(stores: Command): void {
-  withTuples(withClient(stores.command('export'), TIMEOUT_MS), '--prefix')
+  withTuples(withClient(withOverwrite(stores.command('export')), TIMEOUT_MS), '--prefix')
     .description('write the records of a store, with their timers and tasks, to an NDJSON file')
     .argument('<store>')
     .argument('<file>', 'the file; "-" is standard output')
     .option('--prefix <prefix>', 'only keys with this prefix')
     .option('--for-edit', 'write etags instead of timers, so that an import detects later changes')
-    .option('--yes', 'replace an existing file without asking')
     .action(exportTo)
   withClient(stores.command('import'), TIMEOUT_MS)
     .description('check a whole file of records, and then write them into a store')
