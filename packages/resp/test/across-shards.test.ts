@@ -80,6 +80,20 @@ it('does not show half of a write that commits between the reads of two shards',
   expect(await sendLines(reader, `GET ${a}`, `GET ${b}`)).toEqual([`$${round}`, `$${round}`])
 })
 
+it('does not report both keys as absent while a value moves between them', async () => {
+  const writer = await connect()
+  await writer.send('SET', a, 'moving')
+  const reader = await connect({
+    async getMany() {
+      await writer.send('RENAME', a, b)
+      const first = await store.kv.get(a)
+      await writer.send('RENAME', b, a)
+      return [first, await store.kv.get(b)]
+    },
+  })
+  expect(await reader.send('MGET', a, b)).toEqual(['$moving', '$-1'])
+})
+
 it('aborts a transaction whose watched key of another shard changed earlier in the batch', async () => {
   const replies = await sendLines(
     await connect(),

@@ -75,12 +75,21 @@ export class Batch {
       (run) => view.reads > 1 || shardOfRun(this.#context, run) === undefined,
     )
     if (spread.length === 0) return outcomes
+    // An absent key may have existed in between. Ruling that out takes two more requests, which the single-key reads of
+    // a pipeline do not pay for.
+    const absent = spread
+      .flat()
+      .flatMap(({ calls, watched }) => (watched === undefined ? calls : []))
+      .flatMap(({ keys }) => (keys.length > 1 ? keys : []))
+      .filter((key) => view.versionOf(key) === 0)
+    const wasWritten =
+      absent.length > 0 ? await this.#context.kv.trackWrites?.(absent, this.#options()) : undefined
     const changed = await this.#changedKeys(spread, view)
+    if (await wasWritten?.(this.#options())) for (const key of absent) changed.add(keyName(key))
     const isStable = ({ calls, watched }: Unit): boolean =>
       calls.every(({ keys }) =>
         keys.every((key) => {
           if (changed.size > 0 && changed.has(keyName(key))) return false
-          // An absent key may have existed in between. Ruling that out writes to the logs, which only `MULTI` pays for.
           return watched === undefined || view.versionOf(key) !== 0
         }),
       )
@@ -96,7 +105,7 @@ export class Batch {
    * Reads the keys of runs again, and returns the names of those with another version than in `first`. After a large
    * first read it reads in parts, so that the values are not held twice.
    */
-  async #changedKeys(runs: readonly Run[], first: View): Promise<ReadonlySet<string>> {
+  async #changedKeys(runs: readonly Run[], first: View): Promise<Set<string>> {
     const keys: Buffer[] = []
     for (const run of runs)
       for (const { calls } of run)
