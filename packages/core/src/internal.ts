@@ -4,7 +4,7 @@ export { addHostedStore, hostedStores } from './hosted-stores.ts'
 export { isoTime } from './clock.ts'
 export { captureContext } from './async-context.ts'
 export type { InContext } from './async-context.ts'
-export { shownAddress, warnOfWildcard, wildcardWarning } from './addresses.ts'
+export { isLoopback, shownAddress, warnOfWildcard, wildcardWarning } from './addresses.ts'
 export {
   agreesGone,
   BACK_STAMP,

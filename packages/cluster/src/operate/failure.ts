@@ -33,6 +33,7 @@ export class HostFailure {
   /** Fails the host when its storage fails. */
   watchStorage(host: Host): void {
     host.on('replicaFailed', ({ error }) => {
+      if (error.details['database'] === 'corrupt') this.fail(error)
       // A store recovers from a full volume by itself.
       if (error.code === 'STORAGE_FAILED' && error.details['database'] !== 'full') this.fail(error)
     })
