@@ -14,6 +14,7 @@ const summaries = new Map()
 
 /**
  * The changelog with a section for `version` above the earlier releases, one list item per summary.
+ * The section "Unreleased", which has the upgrade steps, becomes its end.
  * @param {string} changelog
  * @param {string} version
  * @param {readonly string[]} texts
@@ -24,7 +25,8 @@ export function withRelease(changelog, version, texts) {
     .map((text) => text.replaceAll('\r\n', '\n').trim())
     .map((body) => (body.startsWith('- ') ? body : `- ${body.replaceAll(/\n(?=.)/g, '\n  ')}`))
   const [introduction, ...releases] = changelog.split(/^(?=## )/m)
-  return [introduction, `## ${version}\n\n${items.join('\n')}\n\n`, ...releases].join('')
+  const earlier = releases.join('').replace('## Unreleased\n\n', '')
+  return `${introduction}## ${version}\n\n${items.join('\n')}\n\n${earlier}`
 }
 
 /** @type {(file: string) => string} */

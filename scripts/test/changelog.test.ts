@@ -18,9 +18,16 @@ it('withRelease lists summaries above earlier releases', () => {
   )
 })
 
+it('withRelease moves the unreleased upgrade steps into the release', () => {
+  const before = '# Changelog\n\n## Unreleased\n\n### Upgrading\n\n## 0.1.0\n'
+  expect(withRelease(before, '0.2.0', ['One.'])).toBe(
+    '# Changelog\n\n## 0.2.0\n\n- One.\n\n### Upgrading\n\n## 0.1.0\n',
+  )
+})
+
 it('the changelog names the version of the packages', () => {
   const version = versionIn(read(root, 'packages/quorate/package.json'))
-  expect(/^## (.*)$/m.exec(read(root, 'CHANGELOG.md'))?.[1]).toBe(version)
+  expect(/^## (\d.*)$/m.exec(read(root, 'CHANGELOG.md'))?.[1]).toBe(version)
 })
 
 it('changeset version updates every manifest and the changelogs, and a second run changes nothing', () => {
@@ -54,7 +61,10 @@ it('changeset version updates every manifest and the changelogs, and a second ru
     packages: { '': { version: next } },
   })
   expect(read(copy, 'CHANGELOG.md')).toBe(
-    read(root, 'CHANGELOG.md').replace(/^## /m, `## ${next}\n\n- A new option.\n\n## `),
+    read(root, 'CHANGELOG.md').replace(
+      /^(?:## Unreleased\n\n|(?=## ))/m,
+      `## ${next}\n\n- A new option.\n\n`,
+    ),
   )
   expect(read(copy, 'packages/raft/CHANGELOG.md')).toContain('- A new option.')
 })

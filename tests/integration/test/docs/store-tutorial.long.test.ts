@@ -74,7 +74,8 @@ it.skipIf(process.platform === 'win32')(
     const { cwd, hosts, startHost, replay } = await createProject()
     // The introduction and the installation are skipped.
     for (const step of (await readSteps()).slice(2)) {
-      if (step.includes('or kill its process')) await hosts[0]!.kill()
+      if (step.includes('stop host `a` with Ctrl-C')) await hosts[0]!.kill()
+      if (step.includes('or kill its process')) await hosts[1]!.kill()
       const [, file = ''] = /Save this file as `(.+?)`/.exec(step) ?? []
       for (const [, language, code = ''] of step.matchAll(/^```(\w+)\n(.*?)^```/gms)) {
         if (language === 'js') await writeFile(join(cwd, file), code)
@@ -82,7 +83,7 @@ it.skipIf(process.platform === 'win32')(
         else await replay(code)
       }
     }
-    expect(hosts, 'three hosts start, and one restarts').toHaveLength(4)
+    expect(hosts, 'three hosts start, and one restarts twice').toHaveLength(5)
   },
   300_000,
 )
