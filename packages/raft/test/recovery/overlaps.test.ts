@@ -201,7 +201,9 @@ describe('a replica that does not campaign', () => {
     const blank = a.take('appendReply')[0]?.blank ?? 0
     expect([blank > 0, a.take('vote')]).toEqual([true, []])
     a.from('b', heartbeat({ vouch: blank }))
+    expect(a.status.isJoining).toBe(true)
     a.sync()
+    expect(a.status.isJoining).toBeUndefined()
     a.from('b', heartbeat())
     expect(a.take('heartbeatReply')).toMatchObject([{ blank }, { blank: 0 }])
     a.runTo(6_500)
