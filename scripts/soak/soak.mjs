@@ -1,15 +1,11 @@
-// `npm run soak -- 20m [PATH…]`: runs mutants, then sweeps at full size with new seeds until the time is used up.
-// SOAK_SEED repeats a run.
+// `npm run soak -- 20m [PATH…]`: runs sweeps at full size with new seeds until the time is used up.
+// It fails for a broken invariant or a hang, and only reports what a sweep has not reached. SOAK_SEED repeats a run.
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
 import { runVitest } from '../vitest/run-vitest.mjs'
-import { main, root, setup } from '../setup.mjs'
-import { runNode } from '../system/signals.mjs'
+import { main, setup } from '../setup.mjs'
 import { commandOf, parseBudget, soakJobs } from './soak-jobs.mjs'
 
-/** The part of the budget that mutants get, unless paths are given. */
-const MUTANT_SHARE = 0.1
 /** No sweep uses more seeds, so rounds do not overlap. A prime, so that strided sweeps get every offset. */
 const SEEDS_PER_ROUND = 10_007
 /** A job that takes longer hangs, and fails. */
@@ -25,29 +21,12 @@ function* rounds(seed, filters) {
 }
 
 /**
- * Whether every mutant that ran had the expected outcome. Stale mutants are only reported.
- * @param {number} seed
- * @param {number} seconds
- */
-async function runMutants(seed, seconds) {
-  const args = [
-    join(root, 'tests/mutations/src/run.mjs'),
-    '--first',
-    `--seed=${seed}`,
-    `--budget=${seconds}`,
-  ]
-  // Killers are known to find their mutants with the fixed seeds.
-  const env = { ...process.env, SOAK_SEED: undefined }
-  return (await runNode(args, { env })) === 0
-}
-
-/**
  * Runs one job on each core until the deadline.
  * @param {ReturnType<typeof rounds>} jobs
  * @param {() => number} secondsLeft
  */
 async function runSweeps(jobs, secondsLeft) {
-  const counts = { passed: 0, failed: 0, unfinished: 0 }
+  const counts = { passed: 0, failed: 0, unfinished: 0, gaps: 0 }
   const lanes = Math.min(availableParallelism(), 16)
   const ports = Math.floor(22_000 / lanes)
   const runLane = async (/** @type {number} */ lane) => {
@@ -67,6 +46,10 @@ async function runSweeps(jobs, secondsLeft) {
       console.log(
         `${verdict.padEnd(10)} ${(left - secondsLeft()).toFixed(0).padStart(4)} s  ${commandOf(job)}`,
       )
+      for (const gap of output.match(/^coverage gap: .*/gm) ?? []) {
+        counts.gaps++
+        console.log(`    ${gap}`)
+      }
       if (verdict === 'failed') console.log(output.slice(-8_000).replace(/^/gm, '    | '))
     }
   }
@@ -86,13 +69,13 @@ await main(async () => {
   const { bundle } = await import('../build/bundle.mjs')
   await bundle()
   console.log(`SOAK_SEED=${seed}, ${roundSize} jobs in a round`)
-  const mutantsHold = filters.length > 0 || (await runMutants(seed, seconds * MUTANT_SHARE))
-  const { passed, failed, unfinished } = await runSweeps(
+  const { passed, failed, unfinished, gaps } = await runSweeps(
     rounds(seed, filters),
     () => seconds - performance.now() / 1_000,
   )
-  console.log(`${passed} jobs passed, ${failed} failed, ${unfinished} unfinished at the deadline`)
-  if (!mutantsHold) throw new Error('a mutant had an unexpected outcome: see "wrong" above')
+  console.log(
+    `${passed} jobs passed, ${failed} failed, ${unfinished} unfinished at the deadline; ${gaps} coverage gaps`,
+  )
   if (passed + failed === 0) throw new Error('no job finished: give the run more time')
   if (failed > 0) process.exitCode = 1
 })

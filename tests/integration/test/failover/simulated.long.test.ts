@@ -3,6 +3,7 @@
 import { createRandom } from '@quorate/core'
 import type { ReadMode } from '@quorate/core'
 import { failureReport, faultKinds, simulate } from '@quorate/sim'
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { expect, test } from 'vitest'
 import { algorithms, settingsOf } from '../simulation/hosts/sweep.ts'
 import { sampled } from '../simulation/sample.ts'
@@ -44,6 +45,8 @@ test.for(['raft', 'paxos'] as const)(
     console.log(name, `${SEEDS} seeds from ${FIRST}`, counts)
     expect(failures).toEqual([])
     if (SEEDS < 10) return
-    expect(Math.min(...Object.values(counts))).toBeGreaterThan(0)
+    expectCoverage(() => {
+      expect(Math.min(...Object.values(counts))).toBeGreaterThan(0)
+    })
   },
 )

@@ -8,6 +8,8 @@ import type { Award, Dump } from './releases.ts'
 
 export const HOSTS: readonly string[] = ['a', 'b', 'c']
 
+const VERIFY_ATTEMPTS = 10
+
 /** The hosts that a deployment runs on. */
 export interface Driver {
   /** The longest pause between two calls of one caller. Default 200. */
@@ -56,9 +58,21 @@ export class Deployment {
     for (let shard = 0; shard < SHARDS; shard++) await this.#call('a', shard, 'award', 501)
     assert.deepEqual(this.#failures, [])
     for (let shard = 0; shard < SHARDS; shard++) await this.#check(shard)
-    assert.deepEqual(await this.#driver.verify('a'), [
+    assert.deepEqual(await this.#verify(), [
       { name: 'store-awards', checked: SHARDS, problems: [] },
     ])
+  }
+
+  /** The host that has restarted last may not be connected yet, which leaves its replicas unknown. */
+  async #verify(): Promise<readonly Verification[]> {
+    for (let attempt = 1; ; attempt++) {
+      const verifications = await this.#driver.verify('a')
+      const results = new Set(
+        verifications.flatMap(({ problems }) => problems.map(({ result }) => result)),
+      )
+      if ([...results].join() !== 'unknown' || attempt === VERIFY_ATTEMPTS) return verifications
+      await this.#driver.sleep(1_000)
+    }
   }
 
   async #rollOut(version: number): Promise<void> {

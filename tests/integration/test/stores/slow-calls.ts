@@ -10,8 +10,8 @@ import type { Dump } from './releases.ts'
 /** A command, a command that sets a timer, and a query. */
 const NAMES = ['work', 'planWork', 'scan']
 const DOWN_MS_MAX = 2_000
-/** A transfer of leadership that is under way can carry a call to the next host before the first notice arrives. */
-const FIRST_NOTICE_MS = 100
+/** A transfer of leadership that is under way can carry a call to the next host before the first notice, which leaves after this time. */
+const FIRST_NOTICE_MS = 200
 
 export class SlowCalls {
   readonly kills: { readonly host: string; readonly atMs: number }[] = []

@@ -7,6 +7,7 @@ import { raft } from '@quorate/raft'
 import { switchable } from '@quorate/runtime'
 import { faultKinds, registerMap, registerWorkload, simulate } from '@quorate/sim'
 import type { Fault, SimulateOptions } from '@quorate/sim'
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { expect, test } from 'vitest'
 import { sampled } from '../simulation/sample.ts'
 
@@ -137,6 +138,8 @@ test.for(Object.keys(SCHEDULES))(
     }
     console.log(name, `from seed ${FIRST}`, marks)
     expect(failures).toEqual([])
-    expect(marks['swap/seal/committed']).toBeGreaterThan(0)
+    expectCoverage(() => {
+      expect(marks['swap/seal/committed']).toBeGreaterThan(0)
+    })
   },
 )

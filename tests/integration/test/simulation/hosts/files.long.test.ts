@@ -1,6 +1,7 @@
 // Whole clusters on the log of production: its segments, its snapshots and its recovery on simulated
 // files, under lost power, torn writes, failed syncs and full disks, with each algorithm on top.
 // SIM_SEEDS and SIM_FIRST_SEED choose more, or other, runs; a failure prints how to repeat it.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { describe, expect, it } from 'vitest'
 import { failureReport, simulate } from '@quorate/sim'
 import { sampled, sampledCases } from '../sample.ts'
@@ -19,7 +20,9 @@ describe.each(sampledCases(names))('%s on files', (name) => {
     const result = await sweepOf(name, { storage }, Number(process.env.SIM_SEEDS ?? sampled(20)))
     expect(result.failures).toEqual([])
     expect(result.committed).toBeGreaterThan(0)
-    expect(result.verdicts.unknown).toBeLessThanOrEqual(result.seeds / 20)
+    expectCoverage(() => {
+      expect(result.verdicts.unknown).toBeLessThanOrEqual(result.seeds / 20)
+    })
   })
 
   it('survives what is hardest for a disk', { tags: 'soak', timeout: 3_600_000 }, async () => {
@@ -41,7 +44,9 @@ describe.each(sampledCases(names))('%s on files', (name) => {
     } as const
     const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
     expect(result.failures).toEqual([])
-    for (const kind of faults) expect(result.faults[kind]).toBeGreaterThan(0)
+    expectCoverage(() => {
+      for (const kind of faults) expect(result.faults[kind]).toBeGreaterThan(0)
+    })
   })
 
   it('survives data that rots on fewer hosts than any quorum', { timeout: 3_600_000 }, async () => {
@@ -49,8 +54,10 @@ describe.each(sampledCases(names))('%s on files', (name) => {
     const change = { storage, faults, everything: true, spares: 0, durationMs: 10_000 }
     const result = await sweepOf(name, change, FAULT_SEEDS)
     expect(result.failures).toEqual([])
-    expect(result.faults['rot']).toBeGreaterThan(0)
-    expect(result.marks.get('sim/disk-replaced')).toBeGreaterThan(0)
+    expectCoverage(() => {
+      expect(result.faults['rot']).toBeGreaterThan(0)
+      expect(result.marks.get('sim/disk-replaced')).toBeGreaterThan(0)
+    })
   })
 
   it('never lies where more is lost than can be', { timeout: 3_600_000 }, async () => {
@@ -58,10 +65,10 @@ describe.each(sampledCases(names))('%s on files', (name) => {
     const change = { storage, faults, beyondModel: true, durationMs: 10_000 }
     const result = await sweepOf(name, change, FAULT_SEEDS)
     expect(result.failures).toEqual([])
-    // Ten new seeds may not draw both faults.
-    if (process.env['SOAK_SEED'] !== undefined) return
-    expect(result.faults['wipe']).toBeGreaterThan(0)
-    expect(result.faults['rot']).toBeGreaterThan(0)
+    expectCoverage(() => {
+      expect(result.faults['wipe']).toBeGreaterThan(0)
+      expect(result.faults['rot']).toBeGreaterThan(0)
+    })
   })
 
   it('does the same again from the same seed', async () => {

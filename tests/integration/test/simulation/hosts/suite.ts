@@ -1,5 +1,6 @@
 // The simulations of one algorithm: fresh seeds, seeds that once found something, and faults that
 // no algorithm can survive, after which a group may refuse to serve and must still never lie.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { expect, it } from 'vitest'
 import { failureKind, failureReport, simulate } from '@quorate/sim'
 import type { AlgorithmName } from './sweep.ts'
@@ -19,15 +20,19 @@ export function simSuite(name: AlgorithmName): void {
     expect(result.failures).toEqual([])
     expect(result.committed).toBeGreaterThan(0)
     expect(result.verdicts.ok).toBeGreaterThan(0)
-    expect(result.verdicts.unknown).toBeLessThanOrEqual(result.seeds / 20)
-    expect(result.rechecked > 0 || result.seeds < SEEDS_FOR_RECHECKS).toBe(true)
+    expectCoverage(() => {
+      expect(result.verdicts.unknown).toBeLessThanOrEqual(result.seeds / 20)
+      expect(result.rechecked > 0 || result.seeds < SEEDS_FOR_RECHECKS).toBe(true)
+    })
     if (result.seeds < SEEDS_FOR_MARKS) return
     const marks = marksIn([name])
     const missed = marks.filter((mark) => !result.marks.has(mark))
     console.log(
       `${name}: ${marks.length - missed.length} of ${marks.length} marks, not ${missed.join(' ')}`,
     )
-    expect(missed.length).toBeLessThan(marks.length * 0.3)
+    expectCoverage(() => {
+      expect(missed.length).toBeLessThan(marks.length * 0.3)
+    })
   })
 
   for (const { seed, found, options } of keptOf(name)) {
@@ -42,7 +47,9 @@ export function simSuite(name: AlgorithmName): void {
     const result = await sweepOf(name, { faults, durationMs: 10_000, everything: true, spares: 0 })
     expect(result.failures).toEqual([])
     if (result.seeds < SEEDS_FOR_FAULTS) return
-    expect(result.faults['rot']).toBeGreaterThan(0)
+    expectCoverage(() => {
+      expect(result.faults['rot']).toBeGreaterThan(0)
+    })
   })
 
   it('never lies where more is lost than can be', async () => {
@@ -51,8 +58,10 @@ export function simSuite(name: AlgorithmName): void {
     const result = await sweepOf(name, options)
     expect(result.failures).toEqual([])
     if (result.seeds < SEEDS_FOR_FAULTS) return
-    expect(result.faults['wipe']).toBeGreaterThan(0)
-    expect(result.faults['rot']).toBeGreaterThan(0)
+    expectCoverage(() => {
+      expect(result.faults['wipe']).toBeGreaterThan(0)
+      expect(result.faults['rot']).toBeGreaterThan(0)
+    })
   })
 
   it('finds what it looks for', async () => {

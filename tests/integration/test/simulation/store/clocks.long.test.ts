@@ -1,5 +1,6 @@
 // One wrong clock changes no lifetime: schedules that their seed decides, over both algorithms.
 // SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more, or other ones.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { expect, it } from 'vitest'
 import { sampled } from '../sample.ts'
 import { runLifetimes } from './clocks.ts'
@@ -22,7 +23,9 @@ it.each(['raft', 'paxos'] as const)(
     const counts = `${total.found} reads found a key, ${total.gone} found it gone, ${total.set} clocks were set`
     console.log(`lifetimes over ${name}: seeds ${first} to ${first + tried - 1}, ${counts}`)
     expect(wrong).toBeUndefined()
-    expect(total.found).toBeGreaterThan(count * 20)
-    expect(total.gone).toBeGreaterThan(count * 20)
+    expectCoverage(() => {
+      expect(total.found).toBeGreaterThan(count * 20)
+      expect(total.gone).toBeGreaterThan(count * 20)
+    })
   },
 )

@@ -1,6 +1,7 @@
 // The store with most hosts' keys in a database and its log on simulated files, under every fault, while shards
 // move, split and merge. Replicas on disk and in memory are compared all the time.
 // SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more schedules, or other ones.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { describe, expect, it } from 'vitest'
 import { storages } from '../hosts/storage.ts'
 import { sampledCases } from '../sample.ts'
@@ -19,9 +20,11 @@ describe.each(['raft', 'paxos'] as const)('the store over %s in databases', (nam
       const result = await kvSweep(name, layout, SCHEDULES, storages.fs, true)
       for (const failure of result.failures) console.error(failure)
       expect(result.failures).toEqual([])
-      expect(result.decided).toBeGreaterThanOrEqual(result.schedules * 0.8)
-      if (result.schedules < SCHEDULES) return
-      for (const kind of ['crash', 'moved']) expect(result.happened).toHaveProperty([kind])
+      expectCoverage(() => {
+        expect(result.decided).toBeGreaterThanOrEqual(result.schedules * 0.8)
+        if (result.schedules < SCHEDULES) return
+        for (const kind of ['crash', 'moved']) expect(result.happened).toHaveProperty([kind])
+      })
     },
   )
 })

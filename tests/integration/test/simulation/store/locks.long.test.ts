@@ -1,5 +1,6 @@
 // No two clients have one lock, tokens grow, and every waiting client is served: schedules that their seed
 // decides, over both algorithms. SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more, or other ones.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { expect, it } from 'vitest'
 import { sampled } from '../sample.ts'
 import { runLocks } from './locks.ts'
@@ -22,7 +23,9 @@ it.each(['raft', 'paxos'] as const)(
     const counts = `${total.acquired} locks, ${total.led} leaders, ${total.lost} lost`
     console.log(`locks over ${name}: seeds ${first} to ${first + tried - 1}, ${counts}`)
     expect(wrong).toBeUndefined()
-    expect(total.acquired).toBeGreaterThan(count * 10)
-    expect(total.led).toBeGreaterThan(count * 2)
+    expectCoverage(() => {
+      expect(total.acquired).toBeGreaterThan(count * 10)
+      expect(total.led).toBeGreaterThan(count * 2)
+    })
   },
 )

@@ -1,5 +1,6 @@
 // Reshards of the keys as one more fault of the sweeps for keys, transactions and locks. SIM_KV_SEEDS and SIM_KV_FIRST_SEED
 // choose more schedules, or other ones.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { describe, expect, it } from 'vitest'
 import { storages } from '../hosts/storage.ts'
 import { sampled, sampledCases } from '../sample.ts'
@@ -26,12 +27,20 @@ describe.each(sampledCases(['raft', 'paxos'] as const))('a resharded store over 
     async (_, usual, storage) => {
       const result = await kvSweep(name, 'reshards', usual, storage, storage !== undefined)
       expect(result.failures.join('\n\n')).toBe('')
-      expect(result.decided).toBeGreaterThanOrEqual(Math.floor(result.schedules * 0.8))
-      // The coverage is checked for the fixed seeds. Twelve other schedules often lack one kind of event.
-      if (result.schedules < usual || process.env.SOAK_SEED !== undefined) return
-      expect(result.happened['reshard steps']).toBeGreaterThan(result.schedules)
-      for (const kind of ['crash', 'partition', 'join', 'consensus', 'moved', 'watched to the end'])
-        expect(result.happened).toHaveProperty([kind])
+      expectCoverage(() => {
+        expect(result.decided).toBeGreaterThanOrEqual(Math.floor(result.schedules * 0.8))
+        if (result.schedules < usual) return
+        expect(result.happened['reshard steps']).toBeGreaterThan(result.schedules)
+        for (const kind of [
+          'crash',
+          'partition',
+          'join',
+          'consensus',
+          'moved',
+          'watched to the end',
+        ])
+          expect(result.happened).toHaveProperty([kind])
+      })
     },
   )
 
@@ -47,7 +56,9 @@ describe.each(sampledCases(['raft', 'paxos'] as const))('a resharded store over 
       totals.restores += counts['a restore writes every key, above its versions'] ?? 0
     }
     console.log(`resharded transactions over ${name}: ${JSON.stringify(totals)}`)
-    expect(totals.resharded).toBeGreaterThanOrEqual(Math.floor(totals.schedules / 2))
+    expectCoverage(() => {
+      expect(totals.resharded).toBeGreaterThanOrEqual(Math.floor(totals.schedules / 2))
+    })
     expect(totals.restores).toBe(totals.schedules)
   })
 

@@ -35,6 +35,8 @@ const AWAY_MS = 15_000
  * silent leader, and an election, twice where the first one fails.
  */
 const AWOKEN_MS = 7_500
+/** Between regions, elections take 2.5 times as long, and each of the writes in turn takes up to two round trips. */
+const DISTANT_AWOKEN_MS = 12_500
 /** Most sleeping groups answer sooner: only an unlucky one waits until a client leaves its leader. */
 const USUALLY_AWOKEN_MS = 2_000
 
@@ -308,7 +310,7 @@ class Run {
     const tookMs = cluster.nowMs - fromMs
     this.#count('leaders lost asleep', 1)
     if (tookMs > USUALLY_AWOKEN_MS) this.#count('leaders missed for long', 1)
-    if (tookMs > AWOKEN_MS)
+    if (tookMs > (this.#schedule.distances === undefined ? AWOKEN_MS : DISTANT_AWOKEN_MS))
       throw new Error(`${leader} was lost asleep, and writes took ${tookMs.toFixed(0)} ms`)
   }
 

@@ -1,5 +1,6 @@
 // The schedules of one algorithm as tests: fresh ones, those that once found something, and proof
 // that what they look for would be found.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
 import { expect, it } from 'vitest'
 import { judgeHistory, judgeWatch, kvHistory } from './history.ts'
 import { keptSchedules } from './kept.ts'
@@ -30,19 +31,23 @@ export function simKvSuite(name: AlgorithmName, layout: keyof typeof USUAL = 'sl
       const result = await kvSweep(name, layout, USUAL[layout])
       for (const failure of result.failures) console.error(failure)
       expect(result.failures).toEqual([])
-      expect(result.decided).toBeGreaterThanOrEqual(result.schedules * 0.95)
+      expectCoverage(() => {
+        expect(result.decided).toBeGreaterThanOrEqual(result.schedules * 0.95)
+      })
       const { 'leaders lost asleep': lost = 0, 'leaders missed for long': late = 0 } =
         result.happened
       expect(late).toBeLessThan(Math.max(3, lost / 4))
-      expect(result.happened['batches']).toBeGreaterThan(0)
-      if (result.schedules < USUAL[layout]) return
-      expect(result.rechecked).toBeGreaterThan(0)
-      for (const kind of KINDS) expect(result.happened).toHaveProperty([kind])
-      expect(result.happened['moved']).toBeGreaterThan(result.schedules)
-      expect(result.happened['asleep']).toBeGreaterThan(result.schedules)
-      if (layout === 'slots') return
-      expect(result.happened['ranges split']).toBeGreaterThan(result.schedules)
-      expect(result.happened['ranges merged']).toBeGreaterThan(result.schedules / 4)
+      expectCoverage(() => {
+        expect(result.happened['batches']).toBeGreaterThan(0)
+        if (result.schedules < USUAL[layout]) return
+        expect(result.rechecked).toBeGreaterThan(0)
+        for (const kind of KINDS) expect(result.happened).toHaveProperty([kind])
+        expect(result.happened['moved']).toBeGreaterThan(result.schedules)
+        expect(result.happened['asleep']).toBeGreaterThan(result.schedules)
+        if (layout === 'slots') return
+        expect(result.happened['ranges split']).toBeGreaterThan(result.schedules)
+        expect(result.happened['ranges merged']).toBeGreaterThan(result.schedules / 4)
+      })
     },
   )
 

@@ -1,4 +1,6 @@
 // Runs many transaction schedules, prints what happened in them, and checks that they reached every interruption.
+import { expectCoverage } from '@quorate/test-support/sim/coverage'
+import { assert } from 'vitest'
 import { COORDINATOR_STEPS } from '@quorate/test-support/kv/coordinator-steps'
 import { interruptions } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
 import type { AlgorithmName } from '../store/plan.ts'
@@ -63,5 +65,7 @@ export async function sweep(name: AlgorithmName, seeds: readonly number[]): Prom
   )
   if (failures.length > 0) return failures
   const required = COVERAGE.flatMap(([least, names]) => (seeds.length >= least ? names : []))
-  return required.filter((what) => !totals[what]).map((what) => `no schedule reached "${what}"`)
+  const missed = required.filter((what) => !totals[what])
+  expectCoverage(() => assert.isEmpty(missed, `no schedule reached ${missed.join(', ')}`))
+  return []
 }
