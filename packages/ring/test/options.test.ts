@@ -38,7 +38,7 @@ const algorithms: readonly (readonly [string, Make, Restore, object])[] = [
   ['memento', ring.memento, ring.mementoFrom, {}],
   ['maglev', (o) => ring.maglev({ ...o, tableSize: 101 }), ring.maglevFrom, { tableSize: 101 }],
   ['multi-probe', (o) => ring.multiProbe({ ...o, probes: 3 }), ring.multiProbeFrom, { probes: 3 }],
-  ['ketama', ({ hash: _, ...o }) => ring.ketama(o), ring.ketamaFrom, {}],
+  ['ketama', ({ hash: _hash, ...o }) => ring.ketama(o), ring.ketamaFrom, {}],
 ]
 
 describe.each(algorithms)('%s', (kind, make, restore, own) => {

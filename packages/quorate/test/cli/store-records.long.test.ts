@@ -135,13 +135,15 @@ it('an export copies states, timers, tasks and failures into a store with other 
   await expect
     .poll(() => quorate('stores timers notes --key e/busy --failed'), POLL)
     .toMatch(/bounced.*broken/s)
-  expect(await quorate('stores export notes --prefix e/', file)).toContain('2503 records in')
+  expect(await quorate('stores export notes --prefix e/ --overwrite', file)).toContain(
+    '2503 records in',
+  )
   const exported = linesIn()
   expect(exported.join()).toContain('"draft":1.1,"__proto__":{}')
   expect(await quorate('stores import copies --dry-run', file)).toContain('2503 would be created')
   expect(await quorate('stores import copies', file)).toContain('2503 created')
   expect(await quorate('stores import copies', file)).toContain('2503 unchanged')
-  await quorate('stores export copies', file)
+  await quorate('stores export copies --overwrite', file)
   expect(linesIn()).toEqual(exported)
   expect(await store.use(copies).key('e/busy').read()).toEqual({ text: '' })
   expect(await quorate('stores timers copies')).toMatch(/bounced.*broken.*later.*unimplemented/s)
@@ -151,7 +153,7 @@ it('an export copies states, timers, tasks and failures into a store with other 
 
 it('an import changes nothing if an edited record has changed, or the quota is too small', async () => {
   await importLines(many('f/', 3))
-  await quorate('stores export notes --prefix f/ --for-edit', file)
+  await quorate('stores export notes --prefix f/ --for-edit --overwrite', file)
   const edited = linesIn().map((line) => line.replace('"text":""', '"text":"fixed"'))
   await note('f/2').write('concurrent')
   expect(await importLines(edited)).toMatch(/line 3, key f\/2: the record was changed/)
@@ -172,7 +174,7 @@ it('a repeated import succeeds after the store has added the defaults', async ()
 
 it('export and get write a record of control characters so that it can be imported', async () => {
   await note('controls').write('\u0085', 1_500_000)
-  await quorate('stores export notes --prefix controls', file)
+  await quorate('stores export notes --prefix controls --overwrite', file)
   expect(await quorate('stores import notes', file)).toContain('1 unchanged')
   expect(await importLines([await quorate('stores get notes controls')])).toContain('1 unchanged')
   await quorate('stores delete notes controls')
@@ -199,12 +201,16 @@ it('a rounded number is reported in every spelling, and an exact number is not',
     '1e300',
   ])
     expect(await output(number)).toMatch(/^1 record of notes/)
-  expect(await quorate('stores call notes read --key n [9007199254740993]')).toContain('write it as a string')
+  expect(await quorate('stores call notes read --key n [9007199254740993]')).toContain(
+    'write it as a string',
+  )
 })
 
 it('a record over the size limit fails the export by name, and can still be deleted', async () => {
   await note('huge').write('x', 8_000_000)
-  expect(await quorate('stores export notes --prefix huge', file)).toMatch(/lacks those.*: huge$/)
+  expect(await quorate('stores export notes --prefix huge --overwrite', file)).toMatch(
+    /lacks those.*: huge$/,
+  )
   expect(await quorate('stores get notes huge')).toContain('more than 8000000 bytes')
   expect(await quorate('stores delete notes huge')).toBe('deleted')
   expect(await put('huge', { state: { text: 'x'.repeat(8_000_000) } })).toContain('at most 8000000')
@@ -233,12 +239,14 @@ it('a backup counts records, and restores one prefix without touching the rest',
 
 it('export of keys names the data that it leaves out', async () => {
   await store.use(plain).shard(0).add()
-  expect(await quorate('export', file)).toMatch(/^0 keys.*stores export notes.*store-plain/s)
+  expect(await quorate('export --overwrite', file)).toMatch(
+    /^0 keys.*stores export notes.*store-plain/s,
+  )
 })
 
 it('import of keys names the command for a file of records', async () => {
   await note('exported').write('text')
-  await quorate('stores export notes --prefix exported', file)
+  await quorate('stores export notes --prefix exported --overwrite', file)
   expect(await quorate('import', file)).toContain('quorate stores import')
 })
 

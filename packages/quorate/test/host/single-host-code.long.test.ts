@@ -1,15 +1,11 @@
-// A single host keeps serving although its timer crashes it, or its migration is slow.
+// A single host keeps serving although its timer crashes it.
 import { spawnSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { defineStore } from '@quorate/cluster'
-import { silentLogger } from '@quorate/core'
 import { expect, onTestFinished, test } from 'vitest'
-import { openStore } from '../../src/index.ts'
 
 const LIBRARY = new URL('../../dist/index.js', import.meta.url).href
-const PATIENT = { timeoutMs: 120_000 }
 
 async function temporaryDirectory(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'quorate-single-'))
