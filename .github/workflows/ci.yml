@@ -29,13 +29,13 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       # Tests mount volumes and create network namespaces.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
-          # The API check and the upgrade tests build earlier releases.
+          # The upgrade tests and the check of released programs read earlier releases.
           fetch-depth: 0
       # Git refuses a checkout that another user owns.
       - run: chown -R root:root .
@@ -50,17 +50,21 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          - { os: ubuntu-latest, node: '20.19' }
           - { os: ubuntu-latest, node: 22 }
-          - { os: ubuntu-latest, node: 24 }
+          - { os: ubuntu-latest, node: 26 }
           - { os: ubuntu-latest, node: latest }
           - { os: macos-latest, node: 24 }
           - { os: windows-latest, node: 24 }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: ${{ matrix.node }}
           package-manager-cache: false
+      # Node 20 has no node:sqlite.
+      - if: matrix.node == '20.19'
+        run: npm run setup && npm run setup:sqlite
       - run: npm test

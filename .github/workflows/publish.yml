@@ -18,8 +18,8 @@ jobs:
     steps:
       - if: github.ref_type != 'tag'
         run: echo '::error::Start this workflow on a release tag.' && exit 1
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           # Trusted publishing needs npm 11.5.1 or later.
           node-version: 24

@@ -104,6 +104,15 @@ export function catalogVersion(name) {
 }
 
 /**
+ * The versions of a library that a tarball accepts. A range lets users install its security patches. `classic-level` has an
+ * exact version, because on-disk state relies on the internals of its LevelDB.
+ * @param {string} name
+ */
+function publishedRange(name) {
+  return name === 'classic-level' ? catalogVersion(name) : `^${catalogVersion(name)}`
+}
+
+/**
  * What the package.json of every tarball has. Workspace dependencies get the exact version, so that an installation never mixes
  * versions. They are also peers, so that all packages of a project share one copy.
  * @param {Package['manifest']} manifest
@@ -114,7 +123,7 @@ function pinnedManifest(manifest) {
   delete published.scripts
   for (const field of ['dependencies', 'optionalDependencies', 'peerDependencies']) {
     for (const [name, range] of Object.entries(manifest[field] ?? {})) {
-      if (range === 'catalog:') published[field][name] = catalogVersion(name)
+      if (range === 'catalog:') published[field][name] = publishedRange(name)
       if (!range.startsWith('workspace:')) continue
       published[field][name] = manifest.version
       published.peerDependencies = { ...published.peerDependencies, [name]: manifest.version }

@@ -1,4 +1,4 @@
-// CI runs on Node 20, where SQLite storage uses better-sqlite3. This repeats its tests on Nodes that have node:sqlite.
+// On Node 20, SQLite storage uses better-sqlite3. This repeats its tests on Nodes that have node:sqlite.
 import { spawnSync } from 'node:child_process'
 import type { TestContext } from 'vitest'
 import { expect, it } from 'vitest'

@@ -65,9 +65,16 @@ describe('npm run pack', () => {
     expect(localManifest({ version: '1.2.3', dependencies, peerDependenciesMeta })).toEqual({
       version: '1.2.3',
       private: true,
-      dependencies: { ws: catalogVersion('ws') },
+      dependencies: { ws: `^${catalogVersion('ws')}` },
       peerDependencies: { '@quorate/core': '1.2.3' },
       peerDependenciesMeta: { ...peerDependenciesMeta, '@quorate/core': { optional: true } },
+    })
+  })
+
+  it('pins classic-level, whose internals on-disk state relies on', () => {
+    const optionalDependencies = { 'classic-level': 'catalog:' }
+    expect(publishedManifest({ version: '1.2.3', optionalDependencies })).toMatchObject({
+      optionalDependencies: { 'classic-level': catalogVersion('classic-level') },
     })
   })
 
@@ -77,7 +84,7 @@ describe('npm run pack', () => {
       publishedManifest({ version: '1.2.3', dependencies, peerDependencies: { keyv: '^5' } }),
     ).toEqual({
       version: '1.2.3',
-      dependencies: { '@quorate/core': '1.2.3', ws: catalogVersion('ws') },
+      dependencies: { '@quorate/core': '1.2.3', ws: `^${catalogVersion('ws')}` },
       peerDependencies: { '@quorate/core': '1.2.3', keyv: '^5' },
     })
   })
