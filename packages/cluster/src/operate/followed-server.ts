@@ -28,6 +28,7 @@ interface Response extends Emitter {
 }
 interface NodeServer extends Omit<OperatedServer, 'prependListener'> {
   prependListener?(event: string, listener: (...values: never[]) => void): unknown
+  on?(event: 'newListener', listener: (event: string) => void): unknown
 }
 
 /** What a server is stopped with. */
@@ -67,7 +68,7 @@ export class FollowedServer {
     const server = (this.#server = given as NodeServer)
     this.#context = context
     this.#seesAll = !server.listening && server.prependListener !== undefined
-    server.prependListener?.('request', this.#onRequest)
+    this.#followRequests()
     // Such requests bypass the event `request`, but only if this event has a listener.
     if (server.listenerCount?.('checkContinue'))
       server.prependListener?.('checkContinue', this.#onRequest)
@@ -112,6 +113,23 @@ export class FollowedServer {
     this.cutOff()
     for (const socket of this.#sockets) socket.destroy()
     await sleep(this.#context.clock, LINGER_MS, this.#closed.signal)
+  }
+
+  /**
+   * The first listener for `request` turns on the compatibility API of an HTTP/2 server, which sends trailers of its
+   * own. Only the application may do that.
+   */
+  #followRequests(): void {
+    const server = this.#server
+    const follow = (): void => void server.prependListener?.('request', this.#onRequest)
+    if (!('updateSettings' in server) || server.listenerCount?.('request')) return follow()
+    let isFollowed = false
+    // Node's own listener for this event must run first, or it would turn the API on twice.
+    server.on?.('newListener', (event: string) => {
+      if (event !== 'request' || isFollowed) return
+      isFollowed = true
+      follow()
+    })
   }
 
   readonly #onRequest = (request: Request, response: Response): void => {

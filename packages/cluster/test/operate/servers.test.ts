@@ -93,6 +93,19 @@ test('an HTTP/2 session finishes its streams, and ends with the shutdown', async
   expect([await reply, cutOff]).toEqual(['done', []])
 })
 
+test('an HTTP/2 server sends its own trailers', async () => {
+  const { ops } = await operated()
+  const server = ops.add(http2.createServer()).on('stream', (stream) => {
+    stream.respond({ ':status': 200 }, { waitForTrailers: true })
+    stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
+    stream.end()
+  })
+  const session = http2.connect(`http://127.0.0.1:${await listen(server)}`)
+  const [trailers] = (await once(session.request().resume(), 'trailers')) as [object]
+  expect(trailers).toMatchObject({ 'grpc-status': '0' })
+  await ops.close()
+})
+
 test('a Fastify application finishes its requests before the stores close, and is then closed', async () => {
   const { ops, write } = await operated()
   const closes: unknown[][] = []
