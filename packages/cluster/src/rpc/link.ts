@@ -78,6 +78,11 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
     return this.#current?.isSilent === true
   }
 
+  /** Whether a request for this host should take this link, although another host could forward it. */
+  get isResponsive(): boolean {
+    return this.isLive && !this.isSilent
+  }
+
   /** Whether a large frame is being sent or received, and is making progress. */
   get isTransferring(): boolean {
     return this.#current?.isTransferring === true

@@ -188,9 +188,14 @@ export class Pool<
     return hosts.find((host) => this.linkTo(host)?.isLive === true)
   }
 
-  /** Sends a request to a host, through another host if it is not connected. */
+  /** Sends a request to a host, through another host if it is not connected or its link has stalled. */
   send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void {
     const direct = this.linkTo(to)
+    if (direct?.open === true && !direct.isResponsive && !direct.isTransferring) {
+      const others = this.open.filter((link) => link.isResponsive)
+      const detour = inTurn(others, this.#forwardTurn++)
+      if (detour !== undefined) return detour.send(request, to, respond, attempts)
+    }
     if (direct?.open === true && (direct.isReachable || !this.#isConnected))
       return direct.send(request, '', respond, attempts)
     direct?.dial()
