@@ -1,6 +1,6 @@
 // Opens this host's replica of one shard of a custom store, and dispatches the requests that the
 // replica receives, such as commands, queries, verification and backups.
-import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8, majority } from '@quorate/core'
 import type { CallOptions, Replica } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
 import {
@@ -105,7 +105,11 @@ export async function openStoreShard(
     digests.mark(index, decodeUtf8(token)),
   )
   const snapshots = snapshotPolicyOf(machine, { ...(disk && DISK_SNAPSHOTS), ...spec.snapshots })
-  const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
+  const environment: ProgramEnvironment = {
+    ...environmentOf(context, opening),
+    ...monitor.hooks(opening),
+    ...(!disk && { checkLogSpace: () => checkLogSpace(host, replica) }),
+  }
   const hasDefaultWindow = host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
   const measuresSpace = (host.spareDiskBytes?.() ?? Infinity) < Infinity
   let replica: Replica
@@ -113,7 +117,7 @@ export async function openStoreShard(
     replica = await opening.createReplica({
       stateMachine: disk ? await disk.start(machine, stateMachine) : stateMachine,
       snapshots,
-      mayGrow: disk && measuresSpace ? mayGrow : undefined,
+      mayGrow: measuresSpace ? mayGrow : undefined,
       logFields: environment.logFields,
       logWindowBytesMax: hasDefaultWindow
         ? logWindowBytes(memoryLimits(), opening.set.shards)
@@ -209,14 +213,30 @@ export async function openStoreShard(
  * Whether a log entry may grow the state, and must therefore be refused while a disk is nearly
  * full. Batches of commands are accepted, because the host that ran the batch has already refused
  * the commands that add data.
- *
- * This function is used only if the records are on disk. If the state is in memory, batches are
- * refused too. Such a replica must write a full snapshot before it can truncate its log, and
- * batches could use up the space for that snapshot.
  */
 function mayGrow(entry: Uint8Array): boolean {
   if (entry.length <= SMALL_ENTRY_BYTES) return false
   return String.fromCharCode(...entry.subarray(0, BATCH_ENTRY.length)) !== BATCH_ENTRY
+}
+
+/**
+ * Decides whether a shard in memory may log a batch that frees no space. Such a replica must write a
+ * full snapshot before it can truncate its log, and the batch could use up the space for that
+ * snapshot.
+ *
+ * @throws QuorateError `NO_SPACE` if this host is low on space, or a quorum needs a voter that is
+ */
+function checkLogSpace(host: Cluster['host'], replica: Replica): void {
+  const { voters } = replica.consensus().membership
+  try {
+    host.checkDiskSpace?.(voters)
+  } catch (error) {
+    const low = (error as QuorateError).details['hosts'] as readonly string[]
+    const others = voters.filter(
+      (id) => !low.includes(id) && (id === host.id || host.reachable(id)),
+    )
+    if (low.includes(host.id) || others.length < majority(voters.length)) throw error
+  }
 }
 
 function environmentOf(

@@ -5,7 +5,7 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
-import { CheckedDatabase, freeBytesOf } from '@quorate/runtime/internal'
+import { CheckedDatabase, checkDatabaseFiles, freeBytesOf } from '@quorate/runtime/internal'
 import type { ClassicLevel } from 'classic-level'
 import { ValueFiles, syncDirectory } from './value-files.ts'
 import { bufferBytes, databaseBytesIn, largestBufferBytes } from './write-buffer.ts'
@@ -70,6 +70,7 @@ export class StateDatabase implements KvDatabase {
 
   async #open(): Promise<void> {
     const directory = this.location
+    checkDatabaseFiles(join(directory, 'keys'))
     this.#isUnused = !existsSync(directory)
     await mkdir(join(directory, 'values'), { recursive: true })
     const level: Level = new this.#LevelClass(join(directory, 'keys'), {

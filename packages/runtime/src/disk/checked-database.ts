@@ -1,8 +1,9 @@
 // Adds checksums and error codes to a database: LevelDB does not verify what it reads.
-import { ByteReader, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
+import { ByteReader, QuorateError, crc32c, encodeUtf8, isQuorateError } from '@quorate/core'
 import { BytePool } from '@quorate/core/internal'
 import { ENCODINGS } from './database.ts'
 import type { KvDatabase, KvDatabaseWrite } from './database.ts'
+import { checkDatabaseFiles } from './database-files.ts'
 import { DatabaseScheduler } from './database-scheduler.ts'
 import { freeBytesOf, isVolumeFull } from './free-space.ts'
 import { LevelCompactions, NO_KEYS } from './level-compactions.ts'
@@ -12,6 +13,8 @@ export const CHECKSUM_BYTES = 4
 /** A range is deleted in steps of this many keys, between which other writes run. */
 export const DELETED_KEYS_MAX = 4_096
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0)
+const REBUILD =
+  'delete the database and the log of this host, and restart it to recover from its peers'
 const pool = /* @__PURE__ */ new BytePool()
 const keyBytes = /* @__PURE__ */ new Uint8Array(256)
 
@@ -75,8 +78,12 @@ export class CheckedDatabase {
     try {
       await this.#database.open()
     } catch (error) {
-      const { cause } = error as { readonly cause?: { readonly code?: unknown } }
-      if (cause?.code !== 'LEVEL_LOCKED') throw failed('open', error)
+      if (isQuorateError(error, 'STORAGE_CORRUPT')) throw error
+      if (!hasCode(error, 'LEVEL_LOCKED')) {
+        const { location } = this.#database
+        if (location !== undefined) checkDatabaseFiles(location)
+        throw failed('open', error)
+      }
       const message =
         'the database is in use: stop the other process, or choose another directory. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts'
       throw new QuorateError('STORAGE_LOCKED', message, { cause: error })
@@ -154,7 +161,13 @@ export class CheckedDatabase {
     const iterator = database.supports && database.iterator?.bind(database)
     if (iterator === undefined) {
       const keys = await this.keys(gte, lt, limit)
-      return keys.slice(0, limit).map((key) => [key, this.getSealed(key) ?? NO_BYTES])
+      const rows: Row[] = []
+      let bytes = 0
+      for (const key of keys.slice(0, limit)) {
+        rows.push([key, this.getSealed(key) ?? NO_BYTES])
+        if ((bytes += bytesOfRows(rows.slice(-1))) >= bytesMax) break
+      }
+      return rows
     }
     const options = { ...ENCODINGS, gte, lt, limit, highWaterMarkBytes: 262_144 }
     return this.#iterate(() => readRows(iterator(options), limit, bytesMax))
@@ -213,7 +226,7 @@ export class CheckedDatabase {
   clear(gte: string, lt: string, limit?: number): Promise<void> {
     return this.#change('delete', () =>
       this.#database.clear({ gte, lt, keyEncoding: 'utf8', limit }).catch((error: unknown) => {
-        if ((error as { readonly code?: unknown }).code !== 'LEVEL_CORRUPTION') throw error
+        if (!hasCode(error, 'LEVEL_CORRUPTION')) throw error
       }),
     )
   }
@@ -280,9 +293,9 @@ async function readRows(iterator: RowIterator, limit: number, bytesMax: number):
   return rows
 }
 
-/** The total length of their values. */
+/** The total length of their keys and values. */
 export function bytesOfRows(rows: readonly Row[]): number {
-  return rows.reduce((sum, [, value]) => sum + value.length, 0)
+  return rows.reduce((sum, [key, value]) => sum + key.length + value.length, 0)
 }
 
 /** The write of a value with its checksum, which covers the key too. */
@@ -306,9 +319,7 @@ export function unsealed(key: string, sealed: Uint8Array): Uint8Array {
 
 /** The error for a record that is not as it was written. */
 export function damaged(key: string, what: string): QuorateError {
-  const remedy =
-    'delete the database and the log of this host, and restart it to recover from its peers'
-  return new QuorateError('STORAGE_CORRUPT', `record ${key} of the database ${what}: ${remedy}`)
+  return new QuorateError('STORAGE_CORRUPT', `record ${key} of the database ${what}: ${REBUILD}`)
 }
 
 function checksumOf(key: string, value: Uint8Array): number {
@@ -330,6 +341,19 @@ function full(cause: unknown): QuorateError {
 export function failed(verb: string, error: unknown): QuorateError {
   // `abstract-level` has the reason why it did not open in the cause.
   const { cause = error } = error as Error
-  const message = `the database failed to ${verb} (${String(cause)}): close it, and restart the host once its disk works`
+  const what = `the database failed to ${verb} (${String(cause)})`
+  if (hasCode(error, 'LEVEL_CORRUPTION')) {
+    const message = `${what}: ${REBUILD}; see docs/troubleshoot/lost-disk.md`
+    const details = { database: 'corrupt' }
+    return new QuorateError('STORAGE_CORRUPT', message, { cause: error, details })
+  }
+  // LevelDB reports a truncated table as an I/O error.
+  const message = `${what}: close it, and restart the host once its disk works. If the error returns, follow docs/troubleshoot/lost-disk.md`
   return new QuorateError('STORAGE_FAILED', message, { cause: error })
+}
+
+/** Whether an error of `abstract-level`, or its cause, has a code. */
+function hasCode(error: unknown, code: string): boolean {
+  const coded = error as { readonly code?: unknown; readonly cause?: { readonly code?: unknown } }
+  return coded.code === code || coded.cause?.code === code
 }

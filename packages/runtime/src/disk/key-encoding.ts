@@ -6,6 +6,8 @@ import type { KeyRange, RawKey } from './key-range.ts'
 const MIRROR_SUM = 0x22 + 0x7d
 const UNSAFE = /[^#-|]/g
 const IS_SAFE = /^[#-|]*$/
+/** The arguments of a call must fit on the stack. */
+const ARGUMENTS_MAX = 8_192
 
 /** An order in which keys are stored. */
 export interface KeyOrder {
@@ -64,11 +66,19 @@ function unescaped(text: string): RawKey {
     codes.push(isEscape ? Number.parseInt(text.slice(at + 1, at + 3), 16) : code)
     if (isEscape) at += 2
   }
-  return String.fromCharCode.apply(null, codes)
+  return textOf(codes)
 }
 
 function mirrored(text: string): string {
   const codes: number[] = []
   for (let at = 0; at < text.length; at++) codes.push(MIRROR_SUM - text.charCodeAt(at))
-  return String.fromCharCode.apply(null, codes)
+  return textOf(codes)
+}
+
+function textOf(codes: number[]): string {
+  if (codes.length <= ARGUMENTS_MAX) return String.fromCharCode.apply(null, codes)
+  let text = ''
+  for (let at = 0; at < codes.length; at += ARGUMENTS_MAX)
+    text += textOf(codes.slice(at, at + ARGUMENTS_MAX))
+  return text
 }

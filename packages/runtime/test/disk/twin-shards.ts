@@ -76,9 +76,10 @@ export class TwinShards {
   }
 
   /** Loses all that the database has not written, and replays the log. Returns the number of replayed entries. */
-  async crash(): Promise<number> {
+  async crash(beforeReplay?: () => void): Promise<number> {
     this.database = this.database.afterCrash()
     await this.#openDisk(this.disk.program)
+    beforeReplay?.()
     const replayed = this.#log.slice(this.#durable.appliedIndex)
     await this.#durable.apply(replayed)
     return replayed.length

@@ -234,10 +234,12 @@ export class Executor {
     const untilMs = this.#jobs[pending.size - 1]?.untilMs ?? 0
     const timeoutMs = Math.max(PROPOSAL_MS_MIN, untilMs - beganMs)
     const isEmpty = batch.length === 0 && this.#requests === 0
-    const propose = (): Promise<boolean> =>
-      host.clock.now() - beganMs < SLOW_MS
-        ? proposeLines(this.#context, batch.lines(), base, { timeoutMs })
-        : this.#proposeSlow(round)
+    const propose = async (): Promise<boolean> => {
+      if (!batch.helpsToFreeSpace) this.#context.checkLogSpace?.()
+      return host.clock.now() - beganMs < SLOW_MS
+        ? await proposeLines(this.#context, batch.lines(), base, { timeoutMs })
+        : await this.#proposeSlow(round)
+    }
     const outcome = isEmpty || (await propose().catch((error: Error) => error))
     if (outcome !== false) {
       for (const [job, results] of pending)
@@ -330,7 +332,9 @@ export class Executor {
     const { batch, pending, beganMs, nowMs } = round
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
     const isFull = (share: number): boolean =>
-      host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
+      host.clock.now() - beganMs > share * BATCH_MS_MAX ||
+      batch.length > share * lengthMax ||
+      machine.records.needsPause
     if (nowMs !== undefined) batch.expireReceipts(nowMs, lengthMax / 4)
     const skipsTimers = nowMs === undefined || (this.#isTurnOfRequests && this.#requests > 0)
     for (const timer of skipsTimers ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))

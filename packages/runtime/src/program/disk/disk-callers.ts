@@ -65,6 +65,10 @@ export class DiskCallers extends CallerTables {
     return (this.#derived(USER, user) ?? 0) as number
   }
 
+  override hasChargesOn(key: string | null): boolean {
+    return this.#members.derived.get(derivedKey(CHARGES, key)) !== undefined
+  }
+
   override chargesOn(key: string | null): ReadonlySet<string> | undefined {
     const ids = this.#derived(CHARGES, key) as string[] | undefined
     return ids && new Set(ids)
@@ -114,8 +118,8 @@ export class DiskCallers extends CallerTables {
       if (row !== null) this.#setExpiry(id, row as Receipt, true)
       return
     }
-    // Move a changed charge to the end of its record's list of charges, so that the order matches
-    // the in-memory implementation of `CallerTables`.
+    // The list can be long, so it is rewritten only if a charge is added or removed.
+    if ((before === null) === (row === null)) return
     const ids = [...(this.chargesOn(key) ?? [])].filter((other) => other !== id)
     if (row !== null) ids.push(id)
     this.#setDerived(CHARGES, key, ids.length > 0 ? ids : undefined)
@@ -151,12 +155,16 @@ export class DiskCallers extends CallerTables {
   }
 
   #derived(letter: string, id: string | null): unknown {
-    const row = this.#members.derived.get(letter + rawOf(JSON.stringify(id)))
+    const row = this.#members.derived.get(derivedKey(letter, id))
     return row && JSON.parse(decodeUtf8(row))
   }
 
   #setDerived(letter: string, id: string | null, value: unknown): void {
     const row = value === undefined ? undefined : encodeUtf8(JSON.stringify(value))
-    this.#members.derived.set(letter + rawOf(JSON.stringify(id)), row, true)
+    this.#members.derived.set(derivedKey(letter, id), row, true)
   }
+}
+
+function derivedKey(letter: string, id: string | null): RawKey {
+  return letter + rawOf(JSON.stringify(id))
 }

@@ -10,7 +10,7 @@
 // called its position, and the table `#keys` maps each id to that position. Positions sort in the
 // order in which a snapshot lists the values. That is the order of `Object.keys`: first the integer
 // ids in ascending order, and then the other ids in insertion order.
-import { QuorateError, assert, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { damaged } from '../../disk/checked-database.ts'
 import { DiskCaptures } from '../../disk/disk-captures.ts'
 import { sortable } from '../../disk/key-encoding.ts'
@@ -29,11 +29,6 @@ import type { Member } from './snapshot-rows.ts'
 const PAGE_ROWS = 512
 /** A placeholder value for rows of the table `derived` that need only a key. */
 export const MARK: Uint8Array = /* @__PURE__ */ Uint8Array.of(46)
-/**
- * An upper bound on the length of a stored id. A caller can still look up a longer id. Such a
- * lookup must return early, because the encoding of database keys has a length limit.
- */
-const ID_LENGTH_MAX = 8_192
 /**
  * The prefixes of the values in `#keys`. Each value is a prefix followed by a position. `UNLISTED`
  * marks the id of a deleted record that is kept only to hold its tasks. All other ids are `LISTED`.
@@ -99,7 +94,7 @@ export class DiskMembers {
    */
   read(member: Member, id: string): Found | undefined {
     this.#checkCurrent()
-    const entry = id.length > ID_LENGTH_MAX ? undefined : this.#keys.get(keyOf(member, id))
+    const entry = this.#keys.get(keyOf(member, id))
     if (entry === undefined) return undefined
     const position = decodeUtf8(entry).slice(1)
     const row = this.#rows.get(position)
@@ -113,7 +108,6 @@ export class DiskMembers {
    * existing position as `known`. Otherwise this method assigns a new position.
    */
   place(member: Member, id: string, known: RawKey | undefined, isListed: boolean): RawKey {
-    assert(id.length <= ID_LENGTH_MAX, 'the keys of records and callers have limits')
     const position =
       known ??
       LETTERS[member] + (isInteger(id) ? `i${sortable(Number(id))}` : `n${sortable(this.added++)}`)
@@ -141,10 +135,7 @@ export class DiskMembers {
 
   /** Scans the listed ids of the records in sorted order, starting at `first`. */
   listedIds(first: string, pageRows: number): KeyScan {
-    const range = {
-      ...rangeOf(LETTERS.state),
-      start: keyOf('state', first.slice(0, ID_LENGTH_MAX)),
-    }
+    const range = { ...rangeOf(LETTERS.state), start: keyOf('state', first) }
     return this.#scan(this.#keys, range, pageRows, (entry) => entry[0] === LISTED.charCodeAt(0))
   }
 

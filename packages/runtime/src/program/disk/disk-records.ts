@@ -39,6 +39,10 @@ const SLOT_BYTES = 300
 const AHEAD_MS = 1_000
 /** Eviction stops once the cache has shrunk to this fraction of its budget. */
 const TRIMMED_RATIO = 0.9
+/** One load of due timers ends once its records fill this fraction of the cache's budget. */
+const DUE_RATIO = 0.5
+/** Work that reads many records pauses once it has loaded this many bytes into a full cache. */
+const EXCESS_BYTES_MAX = 4_194_304
 
 /** The cache entry of a key. A key without a record can have an entry too. */
 interface Slot {
@@ -97,7 +101,8 @@ export class DiskRecords extends RecordIndex {
    * from `#slots` to `#pinned`.
    */
   #pinnedBytes = 0
-  #isTrimQueued = false
+  /** The bytes that were loaded into the full cache since the last `trim`. If any, a `trim` is queued. */
+  #excessBytes = 0
   /**
    * The key in the index {@link DUE} at which the next load of due timers starts. The records with
    * earlier index keys are already in the queues. The value is `undefined` if there is nothing to
@@ -143,6 +148,10 @@ export class DiskRecords extends RecordIndex {
     return this.#pinnedBytes
   }
 
+  override get needsPause(): boolean {
+    return this.#excessBytes >= EXCESS_BYTES_MAX
+  }
+
   override get(key: string): StoredRecord | undefined {
     this.#slotOf(key)
     return this.records[key]
@@ -153,7 +162,7 @@ export class DiskRecords extends RecordIndex {
   }
 
   override scan(): KeyScan {
-    return this.members.ids('state')
+    return this.#paced(this.members.ids('state'))
   }
 
   override sortedKeys(first: string, count: number): KeyScan {
@@ -162,7 +171,7 @@ export class DiskRecords extends RecordIndex {
 
   override keysWithTimers(): KeyScan {
     this.writeDirty()
-    return this.members.derivedIds(WITH_TIMERS)
+    return this.#paced(this.members.derivedIds(WITH_TIMERS))
   }
 
   override keysWithWork(): KeyScan {
@@ -269,7 +278,7 @@ export class DiskRecords extends RecordIndex {
    * objects.
    */
   trim(): void {
-    this.#isTrimQueued = false
+    this.#excessBytes = 0
     const bytesMax = this.#context.cacheBytesMax()
     if (this.#bytes <= bytesMax) return
     // A skipped entry moves to the end of the map, where the loop visits it again. `left` keeps the
@@ -289,13 +298,33 @@ export class DiskRecords extends RecordIndex {
     }
   }
 
+  /** Pauses a scan whose caller reads the records, so that the queued `trim` can run. */
+  *#paced(scan: KeyScan): KeyScan {
+    for (const key of scan) {
+      if (this.needsPause) yield Promise.resolve()
+      yield key
+    }
+  }
+
   async #loadFrom(nowMs: number): Promise<void> {
     const loading: { horizon: RawKey | undefined } = (this.#loading = { horizon: undefined })
     const { rows, rest } = await this.members.derivedPage(this.#horizon ?? DUE)
-    const late = rows.findIndex(([row]) => timeOf(row) > nowMs + AHEAD_MS)
-    this.#loaded = new Set(rows.slice(0, late < 0 ? undefined : late).map(([row]) => idOf(row)))
-    for (const key of this.#loaded) this.#enqueue(key, this.#slotOf(key))
-    this.#setHorizon(earlier(rows[late]?.[0] ?? rest, loading.horizon))
+    const loaded = (this.#loaded = new Set<string>())
+    const bytesMax = DUE_RATIO * this.#context.cacheBytesMax()
+    let [bytes, next] = [0, rest]
+    for (const [row] of rows) {
+      // `bytes` starts at 0, so even the smallest cache loads one record.
+      if (bytes > bytesMax || timeOf(row) > nowMs + AHEAD_MS) {
+        next = row
+        break
+      }
+      const key = idOf(row)
+      const slot = this.#slotOf(key)
+      loaded.add(key)
+      this.#enqueue(key, slot)
+      bytes += slot.bytes
+    }
+    this.#setHorizon(earlier(next, loading.horizon))
     this.#loading = undefined
     this.#context.onLoaded()
   }
@@ -329,9 +358,9 @@ export class DiskRecords extends RecordIndex {
     this.#slots.set(key, slot)
     this.#bytes += slot.bytes
     if (isPinned(slot)) this.#pinnedBytes += slot.bytes
-    if (!this.#isTrimQueued && this.#bytes > this.#context.cacheBytesMax()) {
-      queueMicrotask(() => this.trim())
-      this.#isTrimQueued = true
+    if (this.#bytes > this.#context.cacheBytesMax()) {
+      if (this.#excessBytes === 0) queueMicrotask(() => this.trim())
+      this.#excessBytes += slot.bytes
     }
     return slot
   }

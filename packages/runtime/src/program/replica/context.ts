@@ -51,6 +51,8 @@ export interface ProgramEnvironment {
    * host's quota is full.
    */
   checkOutcomeGrowth?(bytes: number): void
+  /** Throws if the disks are too full to log a batch that frees no space. */
+  checkLogSpace?(): void
   /**
    * Whether all hosts support two features: keeping a failed timer or task so that it can be
    * retried (`KeptWork`), and storing a task's result although the quota is full (`Overdraft`).

@@ -42,7 +42,7 @@ export class CallerRows {
   }
 
   hasChargesOn(key: string | null): boolean {
-    return this.#chargesByKey.has(key) || this.#tables.chargesOn(key) !== undefined
+    return this.#chargesByKey.has(key) || this.#tables.hasChargesOn(key)
   }
 
   /**

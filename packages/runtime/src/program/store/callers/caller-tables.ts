@@ -103,7 +103,14 @@ export class CallerTables {
     return this.#bytesByUser.get(user) ?? 0
   }
 
-  /** Returns the ids of the charges for one record or, if `key` is `null`, for the whole shard. */
+  hasChargesOn(key: string | null): boolean {
+    return this.#chargesByKey.has(key)
+  }
+
+  /**
+   * Returns the ids of the charges for one record or, if `key` is `null`, for the whole shard. They
+   * have no particular order.
+   */
   chargesOn(key: string | null): ReadonlySet<string> | undefined {
     return this.#chargesByKey.get(key)
   }

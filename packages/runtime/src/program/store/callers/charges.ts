@@ -5,7 +5,7 @@
 // the charge of the user who made the change. If that charge is too small, it reduces the other
 // charges, largest first. The charges of a record never add up to more than the record's size, so
 // deleting the record clears them all.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, compareIds } from '@quorate/core'
 import type { CallRequest } from '../../calls/messages.ts'
 import type { CallerRows } from './caller-rows.ts'
 import { rowId } from './caller-tables.ts'
@@ -42,5 +42,6 @@ export function charge(rows: CallerRows, key: string | null, payer: Payer, growt
   book(isLimited || bytesOf(own) > 0 ? own : rowId(key, null))
   if (left === 0) return
   const others = rows.chargesOn(key).map((id) => [id, bytesOf(id)] as const)
-  for (const [id] of others.sort((a, b) => b[1] - a[1])) if (left < 0) book(id)
+  others.sort((a, b) => b[1] - a[1] || compareIds(a[0], b[0]))
+  for (const [id] of others) if (left < 0) book(id)
 }

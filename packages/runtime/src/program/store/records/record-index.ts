@@ -50,6 +50,14 @@ export class RecordIndex {
     return 0
   }
 
+  /**
+   * Whether so many records were read from disk that the caller should end its synchronous work.
+   * The cache evicts records only between such pieces of work.
+   */
+  get needsPause(): boolean {
+    return false
+  }
+
   get(key: string): StoredRecord | undefined {
     return this.records[key]
   }
