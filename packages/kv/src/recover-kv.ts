@@ -8,6 +8,7 @@ import type { RecoveryPlan, StoppedHost, Survivor } from '@quorate/cluster/inter
 import {
   RECOVER_OPTIONS,
   STOPPED_HOST_OPTIONS,
+  checkDatabases,
   checkRecoveryInput,
   completePlan,
   encodeReports,
@@ -25,6 +26,7 @@ import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import { layoutOf, withShardCount } from './embedded/layout.ts'
 import type { KeyPlan, KvReport } from './recovery/key-plan.ts'
 import { planKeys, reportKeys } from './recovery/key-plan.ts'
+import { keysOnDisk } from './recovery/keys-on-disk.ts'
 import { offlineKv } from './recovery/offline-kv.ts'
 
 /** Options that locate the data of a stopped host of {@link createKv}. */
@@ -81,7 +83,7 @@ export async function recoverKv(options: RecoverKvOptions): Promise<KvRecoveryRe
   checkOptions(options, RECOVER_OPTIONS, caller)
   checkRecoveryInput(options, caller)
   return withStoppedHost(options, { caller, hasKeys: true }, async (host) => {
-    const local = [await survivorOf(host, options.partitioner)]
+    const local = [await survivorOf(host, options)]
     const { result, plan } = await runRecovery(options, { ...host, local, plan: planKv })
     return {
       ...result,
@@ -113,7 +115,7 @@ export async function kvRecoveryReport(options: StoppedKvOptions): Promise<strin
   const caller = 'kvRecoveryReport'
   checkOptions(options, [...STOPPED_HOST_OPTIONS, 'lost'], caller)
   return withStoppedHost(options, { caller, hasKeys: true }, async (host) =>
-    encodeReports([(await survivorOf(host, options.partitioner)).report]),
+    encodeReports([(await survivorOf(host, options)).report]),
   )
 }
 
@@ -132,20 +134,21 @@ function planKv(reports: readonly KvReport[], lost: readonly NodeId[]): KvPlan {
 
 async function survivorOf(
   host: StoppedHost,
-  given: Partitioner,
+  { partitioner: given, database }: StoppedKvOptions,
 ): Promise<Survivor<KvReport, KvPlan>> {
   const { name, groups, head } = host
   const { storage } = groups
   const partitioner = initialPartitioner(host, given)
-  const hasDatabase = storage.groups().some(({ id }) => id.startsWith(`${name}-disk-`))
-  if (isRanged(partitioner) && hasDatabase)
-    throw unsupported(name, 'keeps sorted ranges in a database')
   const kv = offlineKv(groups, partitioner, name)
+  const keys = keysOnDisk(groups, kv, name)
+  if (isRanged(partitioner) && keys !== undefined)
+    throw unsupported(name, 'keeps sorted ranges in a database')
   const report = {
     ...head,
     ...(await reportKeys(groups, kv, isRanged(partitioner) ? 'ranges' : partitioner.shards)),
     ...(await reportSets(groups, kv.mapGroup, kv.shardGroups)),
   }
+  await checkDatabases(groups, { name, map: report.map, keys, databases: database })
   return {
     report,
     storage,

@@ -28,6 +28,11 @@ export class HostMark {
   readonly #kind: MarkKind
   readonly #token: string
 
+  /** The name of a marker's group, which differs between hosts. */
+  static groupOf(store: string, kind: MarkKind, host: NodeId, token: string): string {
+    return `${store}-${kind}-${checksumOf(host + token)}`
+  }
+
   /** @param token - distinguishes markers of the same kind */
   constructor(store: PlacedStore, consensus: ConsensusFactory, kind: MarkKind, token = '') {
     this.#store = store
@@ -78,10 +83,9 @@ export class HostMark {
     })
   }
 
-  /** The group name differs between hosts. */
   get #group(): string {
     const { name, host } = this.#store
-    return `${name}-${this.#kind}-${checksumOf(host.id + this.#token)}`
+    return HostMark.groupOf(name, this.#kind, host.id, this.#token)
   }
 
   async #withReplica<T>(

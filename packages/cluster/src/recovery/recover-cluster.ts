@@ -4,6 +4,7 @@ import { rejectUnknownOptions } from '@quorate/core/internal'
 import { MapMachine, hostTable } from '../map/map-machine.ts'
 import type { MapRecoveryPlan } from './apply.ts'
 import { applyMapPlan, recoveredPlacement } from './apply.ts'
+import { checkDatabases } from './check-databases.ts'
 import { recoveryState } from '../identity/offline.ts'
 import type { RecoveryPlan } from './plan.ts'
 import { completePlan, planMap } from './plan.ts'
@@ -88,13 +89,15 @@ type ClusterPlan = RecoveryPlan & { readonly placement: MapRecoveryPlan }
  * ```
  *
  * @throws `STORAGE_LOCKED` if the host is running.
- * @throws `INVALID_OPTIONS` if an option is invalid, or the storage is empty or holds a key-value store.
+ * @throws `INVALID_OPTIONS` if an option is invalid, the host's `database` is missing, or the storage
+ * is empty or holds a key-value store.
  * @throws `STORAGE_ALGORITHM_MISMATCH` if the data needs another `consensus`.
  * @throws `INVALID_ARGUMENT` unless each host is either lost or a survivor.
  * @throws `CONFLICT` if this host's report is outdated, or `allowEmpty` is needed.
  * @throws `CLUSTER_MISMATCH` if the survivors belong to different clusters or have conflicting
  * histories.
- * @throws `STORAGE_CORRUPT` if all surviving replicas of a group are damaged.
+ * @throws `STORAGE_CORRUPT` if all surviving replicas of a group are damaged, or the `database`
+ * is older or newer than the log.
  * @throws `NOT_SUPPORTED` if the host has topics that the cluster does not place.
  */
 export async function recoverCluster(
@@ -104,7 +107,7 @@ export async function recoverCluster(
   rejectUnknownOptions(options, RECOVER_OPTIONS, caller)
   checkRecoveryInput(options, caller)
   return withStoppedHost(options, { caller, hasKeys: false }, async (host) => {
-    const local = [await survivorOf(host)]
+    const local = [await survivorOf(host, options)]
     return (await runRecovery(options, { ...host, local, plan: planCluster })).result
   })
 }
@@ -132,7 +135,7 @@ export async function clusterRecoveryReport(options: StoppedHostOptions): Promis
   const caller = 'clusterRecoveryReport'
   rejectUnknownOptions(options, [...STOPPED_HOST_OPTIONS, 'lost'], caller)
   return withStoppedHost(options, { caller, hasKeys: false }, async (host) =>
-    encodeReports([(await survivorOf(host)).report]),
+    encodeReports([(await survivorOf(host, options)).report]),
   )
 }
 
@@ -143,7 +146,10 @@ function planCluster(reports: readonly ClusterReport[], lost: readonly NodeId[])
   return { ...plan, warnings, placement: base.placement }
 }
 
-async function survivorOf(host: StoppedHost): Promise<Survivor<ClusterReport, ClusterPlan>> {
+async function survivorOf(
+  host: StoppedHost,
+  { database }: StoppedHostOptions,
+): Promise<Survivor<ClusterReport, ClusterPlan>> {
   const { name, groups, head } = host
   const { storage } = groups
   const { replicas = 3, members = [], mapHosts = [] } = host.layout ?? {}
@@ -157,12 +163,14 @@ async function survivorOf(host: StoppedHost): Promise<Survivor<ClusterReport, Cl
   }
   const replica = await groups.inspect(mapGroup)
   const map = replica?.lacksEntries === false ? (await replayMap()).placement : undefined
+  const reported = replica && reportMap(replica, map)
+  await checkDatabases(groups, { name, map: reported, databases: database })
   return {
     storage,
     report: {
       ...head,
       ...(await recoveryState(storage, name)),
-      map: replica && reportMap(replica, map),
+      map: reported,
       ...(await reportSets(groups, mapGroup, [])),
     },
     apply: ({ placement }) =>

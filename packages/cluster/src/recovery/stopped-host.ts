@@ -17,6 +17,7 @@ import {
 import { requirePart } from '@quorate/core/internal'
 import type { OfflineGroups } from '@quorate/runtime'
 import { chooseSurvivor, offlineGroups, readHostRecord } from '@quorate/runtime'
+import type { KvDatabase } from '@quorate/runtime/internal'
 import { recordedHosts } from '../hosts/feature-level.ts'
 import { algorithmConflict, startingWith } from '../identity/algorithms.ts'
 import type { Layout } from '../identity/layout.ts'
@@ -52,6 +53,15 @@ export interface StoppedHostOptions {
    * @defaultValue `'quorate'`
    */
   readonly cluster?: string | undefined
+  /**
+   * The `database` of `hostStore` or `createKv`, or an array if the host has several.
+   *
+   * It is required if the host keeps records or keys on disk. The call checks it against the log, and neither changes
+   * nor closes it.
+   *
+   * @defaultValue The host keeps its data in memory.
+   */
+  readonly database?: KvDatabase | readonly KvDatabase[] | undefined
 }
 
 /** The names of {@link StoppedHostOptions}. */
@@ -61,6 +71,7 @@ export const STOPPED_HOST_OPTIONS: readonly string[] = [
   'consensus',
   'name',
   'cluster',
+  'database',
 ]
 
 /** A stopped host whose storage is open and locked. */

@@ -51,7 +51,8 @@ function copyBytes(database: CheckedDatabase, rootKey: string): number {
   }
 }
 
-function readRootHeader(root: ByteReader): {
+/** Reads the counters at the start of a root, after its format byte. */
+export function readRootHeader(root: ByteReader): {
   index: LogIndex
   rootPage: number
   copyBytes: number

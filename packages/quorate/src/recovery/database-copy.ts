@@ -3,15 +3,17 @@
 import { copyFile, link, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { KvDatabase } from '@quorate/kv'
+import { CheckedDatabase, checkDatabaseFiles } from '@quorate/runtime/internal'
 import { loadLevel } from '../host/state.ts'
 import { StateDatabase, hasStateDatabase } from '../state/state-database.ts'
 
-/** Runs `work` on an open copy of the database in `directory`, or without one if the host keeps its keys in memory. */
+/** Runs `work` on an open copy of the database in `directory`, or without one if the host has no such database. */
 export async function withDatabaseCopy<T>(
   directory: string,
   work: (database: KvDatabase | undefined) => Promise<T>,
 ): Promise<T> {
   if (!hasStateDatabase(directory)) return work(undefined)
+  checkDatabaseFiles(join(directory, 'keys'))
   // After a crash, the next start of the host removes a directory of this name.
   const copy = `${directory}.deleted`
   const database = new StateDatabase(copy, await loadLevel())
@@ -24,7 +26,7 @@ export async function withDatabaseCopy<T>(
       else if (/^values|\.ldb$/.test(path)) await link(from, to).catch(() => copyFile(from, to))
       else await copyFile(from, to)
     }
-    await database.open()
+    await new CheckedDatabase(database).open()
     return await work(database)
   } finally {
     await database.close()

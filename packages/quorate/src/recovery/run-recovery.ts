@@ -17,7 +17,7 @@ import type { StoreSurvivor, SurvivorOptions } from './survivor.ts'
 import { withSurvivors } from './survivor.ts'
 
 const PROBE_TIMEOUT_MS = 2_000
-const SURVIVOR_OPTIONS = ['data', 'lost', 'name', 'consensus', 'storage']
+const SURVIVOR_OPTIONS = ['data', 'lost', 'name', 'consensus', 'storage', 'database']
 const RECOVER_OPTIONS = [
   ...SURVIVOR_OPTIONS,
   'reports',
@@ -143,6 +143,11 @@ function checkOptions(options: RecoverOptions, names: readonly string[], caller:
     'storage',
     ['undefined', 'function'].includes(typeof options.storage),
     'a function that makes the storage of a host',
+  )
+  demand(
+    'database',
+    ['undefined', 'function'].includes(typeof options.database),
+    'a function that returns the database of a host',
   )
   demand('probe', typeof (options.probe ?? false) === 'boolean', 'true or false')
   checkRecoveryInput(options, caller)

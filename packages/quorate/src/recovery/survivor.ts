@@ -2,11 +2,12 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Survivor } from '@quorate/cluster/internal'
-import { hasRecordsOnDisk, digestOf, reportSets } from '@quorate/cluster/internal'
+import { checkDatabases, digestOf, reportSets } from '@quorate/cluster/internal'
 import type { ConsensusFactory, HostStorage, NodeId } from '@quorate/core'
 import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
 import { requirePart } from '@quorate/core/internal'
-import { offlineKv, reportKeys } from '@quorate/kv'
+import { keysOnDisk, offlineKv, reportKeys } from '@quorate/kv'
+import type { KvDatabase, OfflineKv } from '@quorate/kv'
 import type { OfflineLog } from '@quorate/log'
 import { offlineLog } from '@quorate/log'
 import type { OfflineGroups } from '@quorate/runtime'
@@ -19,9 +20,10 @@ import { checkPairing, storedStorage } from '../host/storage-pairing.ts'
 import type { HostEntry } from '../membership/host-table.ts'
 import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
 import { LOG_NAME } from '../server/topics/names.ts'
-import { hasStateDatabase } from '../state/state-database.ts'
 import { withDatabaseCopy } from './database-copy.ts'
 import type { StorePlan, SurvivorReport } from './plan.ts'
+
+const PUT_BACK = 'is missing or empty, or belongs to another log; put the right one back'
 
 /** Options that locate the data of stopped hosts. */
 export interface SurvivorOptions {
@@ -55,6 +57,14 @@ export interface SurvivorOptions {
    * @defaultValue the storage that `data` records, if the `quorate` command includes it
    */
   readonly storage?: ((host: NodeId) => HostStorage) | undefined
+  /**
+   * Returns the database of a host that passes `kv.database` to `openStore`.
+   *
+   * The recovery checks the database against the log, and neither changes nor closes it.
+   *
+   * @defaultValue the databases in `data`
+   */
+  readonly database?: ((host: NodeId) => KvDatabase) | undefined
 }
 
 /** A stopped host with its address table. */
@@ -90,7 +100,6 @@ export async function withSurvivors<T>(
       })
       storages.push(storage)
       await checkPairing(storage, join(data, host))
-      await checkRecords(storage, options.name ?? 'kv', join(data, host, 'records'))
       const groups = offlineGroups(host, storage, withBothAlgorithms(consensus, algorithm))
       const kv = offlineKv(groups, ringOf(file), options.name)
       const log = offlineLog(groups, join(data, `${host}.topics`), LOG_NAME)
@@ -108,6 +117,7 @@ export async function withSurvivors<T>(
         partitions: sets.partitions,
         setGroups: [...sets.setGroups, ...log.partitionGroups],
       }
+      await checkOnDisk(options, groups, kv, report.map)
       async function apply(plan: StorePlan): Promise<void> {
         await kv.apply({ ...plan.kv, timeMs: Date.now() })
         if (plan.log !== undefined) await log.apply(plan.log)
@@ -124,11 +134,28 @@ export async function withSurvivors<T>(
   }
 }
 
-/** The recovery would keep replicas whose state is missing, and delete the others. */
-async function checkRecords(storage: HostStorage, name: string, directory: string): Promise<void> {
-  if (hasStateDatabase(directory) || !(await hasRecordsOnDisk(storage, name))) return
-  const message = `${directory} is missing or empty: put it back. If it is lost, recover without this host, or restore a backup`
-  throw new QuorateError('INVALID_OPTIONS', message)
+/** Checks copies of the host's databases, because opening LevelDB changes its files. */
+function checkOnDisk(
+  { data, name = 'kv', database: own }: SurvivorOptions,
+  groups: OfflineGroups,
+  kv: OfflineKv,
+  map: SurvivorReport['map'],
+): Promise<void> {
+  const directory = join(data, groups.host)
+  const check = (state?: KvDatabase, records?: KvDatabase): Promise<void> =>
+    checkDatabases(groups, {
+      name,
+      map,
+      keys: keysOnDisk(groups, kv, name),
+      databases: [state, records, own?.(groups.host)].filter((each) => each !== undefined),
+      remedy: ({ contents }) =>
+        contents === 'keys'
+          ? `${join(directory, 'state')} ${PUT_BACK}, or pass a kv.database of your own to recoverStore as "database"`
+          : `${join(directory, 'records')} ${PUT_BACK}`,
+    })
+  return withDatabaseCopy(join(directory, 'state'), (state) =>
+    withDatabaseCopy(join(directory, 'records'), (records) => check(state, records)),
+  )
 }
 
 async function storageOf({ data, storage }: SurvivorOptions, host: NodeId): Promise<HostStorage> {

@@ -11,7 +11,7 @@ import type {
 import { silentLogger } from '@quorate/core'
 import type { ConsensusFactory, HostStorage, Logger } from '@quorate/core'
 import { createKv, kvRecoveryReport, recoverKv } from '@quorate/kv'
-import type { HostedKv, KvDatabase, KvRecoveryResult } from '@quorate/kv'
+import type { HostedKv, KvDatabase, KvRecoveryResult, StoppedKvOptions } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
@@ -125,7 +125,7 @@ export function recover(
     return recoverStore({ data, consensus, ...decisions, storage: undefined })
   const options = { ...stopped(setup), ...decisions }
   return assembly === 'createKv'
-    ? recoverKv({ ...options, partitioner: ringOf(setup) })
+    ? withKeys(setup, (ofKv) => recoverKv({ ...options, ...ofKv }))
     : recoverCluster(options)
 }
 
@@ -133,8 +133,21 @@ export function reportOf(setup: HostSetup): Promise<string> {
   const { assembly, data } = setup
   if (assembly === 'openStore') return recoveryReport({ data })
   return assembly === 'createKv'
-    ? kvRecoveryReport({ ...stopped(setup), partitioner: ringOf(setup) })
+    ? withKeys(setup, (ofKv) => kvRecoveryReport({ ...stopped(setup), ...ofKv }))
     : clusterRecoveryReport(stopped(setup))
+}
+
+/** Runs `work` with the options that only a stopped host of `createKv` has. */
+async function withKeys<T>(
+  setup: HostSetup,
+  work: (options: Pick<StoppedKvOptions, 'partitioner' | 'database'>) => Promise<T>,
+): Promise<T> {
+  const database = setup.onDisk ? new ClassicLevel(join(setup.data, 'keys')) : undefined
+  try {
+    return await work({ partitioner: ringOf(setup), database })
+  } finally {
+    await database?.close()
+  }
 }
 
 function stopped({ id, data, consensus }: HostSetup) {
