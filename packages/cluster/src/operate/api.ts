@@ -96,7 +96,7 @@ export interface OperatedServer {
     ) => void,
   ): unknown
   /** Counts the listeners of an event. */
-  listenerCount?(event: 'checkContinue'): number
+  listenerCount?(event: 'checkContinue' | 'request'): number
   /** Ends the connections that have no request. */
   closeIdleConnections?(): void
   /** Ends all connections. */
