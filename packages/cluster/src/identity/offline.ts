@@ -44,11 +44,6 @@ export async function recoveryState(storage: HostStorage, name: string): Promise
   }
 }
 
-/** Whether a stopped host has the records of a custom store in a database. */
-export async function hasRecordsOnDisk(storage: HostStorage, name: string): Promise<boolean> {
-  return (await read(storage, name)).databases !== undefined
-}
-
 /** The algorithms that a store has used, beginning with its initial one; empty if it has never changed. */
 export async function recordedAlgorithms(
   storage: HostStorage,

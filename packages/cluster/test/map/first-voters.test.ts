@@ -37,3 +37,7 @@ test('the map overrides options with other members, unless it has no record', ()
     firstVoters(wrong, { ...mapOf(3), shards: [shard] }, 0).join('')
   expect([first, inNextEpoch(first), { ...first, epoch: 2 }].map(of)).toEqual(['abc', 'abc', 'ade'])
 })
+
+test('a shard in its first epoch has its initial voters, whatever replicas the options name', () => {
+  expect(afterChange(first)).toEqual(members)
+})

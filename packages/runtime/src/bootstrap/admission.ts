@@ -30,7 +30,9 @@ export function admissionOf(
     : `; if they have dropped the group, call dropReplica on its former member ${keeper}, and then on this host`
   const advice = lacksLeader
     ? `if no leader is elected, ${joined?.mayBeFirstStart ? FIRST_START_REMEDY : `start the other voters that host ${joined?.holder.host} lists: ${reported.filter((voter) => voter !== id).join(', ')}`}${ifDropped}`
-    : undefined
+    : joined?.mayBeFirstStart === true && reported?.includes(id) === true
+      ? `if it is not admitted, ${FIRST_START_REMEDY}`
+      : undefined
   // A Raft leader stays in office among emptied voters, but cannot admit them.
   const ifLost = `; if a majority has lost its data, ${LOST_MAJORITY_REMEDY}`
   if (isMember(membership, id)) {

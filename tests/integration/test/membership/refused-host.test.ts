@@ -35,9 +35,10 @@ describe.each([
     'a refused, %s host gives the reason until it connects',
     async (disk) => {
       const world = new ManualHosts(consensus)
-      await world.start(disk === 'empty' ? ['a', 'b'] : VOTERS)
+      await world.start(VOTERS)
       await world.elect('a')
-      if (disk === 'restarted') await world.stop(['c'])
+      await world.stop(['c'])
+      if (disk === 'empty') world.wipe(['c'])
       for (const id of ['a', 'b']) world.hosts[id]!.setPeer('c', undefined)
       await world.start(['c'])
       await expectReasonOnC(world, 'a refused c: c is no peer of a')
@@ -53,11 +54,12 @@ describe.each([
 
   test('a host with another algorithm says so, and its peers stay healthy', async () => {
     const world = new ManualHosts(consensus)
+    await world.host('c')
     await world.start(['a', 'b'])
     await world.elect('a')
     await world.clock.advance(20_000)
     const options = { group: 'g', consensus: other, voters: VOTERS, ...counter }
-    world.counters['c'] = await world.run(replicate(await world.host('c'), options))
+    world.counters['c'] = await world.run(replicate(world.hosts['c']!, options))
     await expectReasonOnC(world, `host a runs group "g" with another algorithm than ${other.name}`)
     expect(world.hosts['a']!.health()).toEqual({ status: 'ok', reasons: [] })
   })

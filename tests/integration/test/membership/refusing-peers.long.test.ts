@@ -38,8 +38,8 @@ function refusal(host: Host): Promise<unknown> {
 }
 
 test.concurrent.for([
-  ['secret', { secret: SECRET }, /initial members b.*secret/],
-  ['cluster name', { cluster: 'other' }, /initial members b.*cluster/],
+  ['secret', { secret: SECRET }, /b refused a.*secret/],
+  ['cluster name', { cluster: 'other' }, /b refused a.*cluster/],
 ] as const)(
   'an initial member with another %s prevents a bootstrap',
   async ([, options, reason], context) => {

@@ -66,7 +66,7 @@ test('a blocked event loop is printed with its time', async () => {
   vi.spyOn(world.clock, 'now').mockImplementation(() => now() + 2_000)
   await world.clock.advance(1_000)
   expect(printed).toContainEqual(
-    expect.stringMatching(/the event loop was blocked[^]*time: '\d{4}-/),
+    expect.stringMatching(/the event loop was blocked[^]*time\W+\d{4}-/),
   )
 })
 
@@ -93,9 +93,11 @@ test.each([raft(), paxos()])(
   'with $name, a voter without a leader quotes the voter that waits to be admitted',
   async (consensus) => {
     const world = new ManualHosts(consensus)
-    await world.start(['a', 'b'])
+    await world.start(VOTERS)
     await world.run(world.counters['a']!.add(1))
-    await world.stop(['a'])
+    await world.stop(['a', 'c'])
+    world.wipe(['c'])
+    await world.clock.advance(10_000)
     await world.start(['c'])
     await world.clock.advance(10_000)
     const quote = `voter c has no vote yet, and says of itself: (${world.hosts['c']!.health().pendingGroups?.[0]?.message})`

@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     find: 'held?.firstVoters ?? ',
     replace: '',
     breaks: 'A first voter that starts late votes in a shard that has been moved or split.',
-    killedBy: ['tests/integration/test/membership/late-founder.test.ts'],
+    killedBy: direct,
   },
   {
     id: 'first-voters-are-the-current-ones',

@@ -694,6 +694,6 @@ export const mutants: readonly Mutant[] = [
     find: 'held?.epoch === 1',
     replace: 'held?.epoch === 1 && map.replicas === initial.replicas',
     breaks: 'A shard begins also if a voter that it needs first starts with another `replicas`.',
-    killedBy: ['tests/integration/test/membership/late-founder.test.ts'],
+    killedBy: ['packages/cluster/test/map/first-voters.test.ts'],
   },
 ]
