@@ -29,6 +29,13 @@ const ok = (type: string, body: string): Reply => [200, body, { 'content-type': 
 const json = (value: unknown): Reply => ok('application/json', JSON.stringify(value))
 const source = read('../src/compose.ts')
 
+/** The store's error names hosts and ports, but a visitor needs the remedy. */
+function explain(error: Error & { code?: string }): never {
+  if (!['NO_QUORUM', 'OUTCOME_UNKNOWN', 'TIMEOUT'].includes(error.code ?? '')) throw error
+  const message = 'a shard did not respond; if it has no quorum, restart a host'
+  throw new Error(`${message}. A write may still take effect.`, { cause: error })
+}
+
 function change<T>(when: Queue, label: string, text: string, work: () => Promise<T>): Promise<T> {
   return schedule(when, { label, text }, () => {
     noteAction(label)
@@ -66,17 +73,18 @@ async function route(request: IncomingMessage): Promise<Reply> {
 
   switch (`${isHead ? 'GET' : request.method} /${action}`) {
     case 'GET /go': {
-      const location = isName(name) && (await (isHead ? targetOf(name) : click(name)))
+      const location =
+        isName(name) && (await (isHead ? targetOf(name) : click(name)).catch(explain))
       return location ? [302, '', { location }] : [404, 'no such link']
     }
     case 'POST /links': {
       const link = newLink(query.name || crypto.randomUUID().slice(0, 8), query.url ?? '')
-      if (!(await add(link))) return [409, `the name ${link.name} is taken`]
+      if (!(await add(link).catch(explain))) return [409, `the name ${link.name} is taken`]
       noteLink(link)
       return [201, `${origin}/go/${link.name}`]
     }
     case 'GET /links':
-      return json(await list())
+      return json(await list().catch(explain))
     case 'POST /swap': {
       const choice = choiceOf(query)
       const parts = Object.values(choice).join(' and ') || 'the chosen parts'
@@ -142,6 +150,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {
     server.close().closeAllConnections() // so that no write is acknowledged after the links are saved
     if (!mayUseMemory()) process.exit()
+    console.log('Saving the links from memory, once the running change has ended…')
     inTurn(() => save().then(() => process.exit())).catch(fail)
   })
 console.log(`Short links: http://127.0.0.1:${(server.address() as AddressInfo).port}`)

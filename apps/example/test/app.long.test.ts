@@ -225,11 +225,35 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
   onTestFinished(() => browser.close())
   const page = await browser.newPage({ reducedMotion: 'reduce', viewport: LAPTOP })
   page.setDefaultTimeout(PATIENT.timeout)
+  const posts: string[] = []
+  page.on('request', (sent) => sent.method() === 'POST' && posts.push(new URL(sent.url()).pathname))
   await page.goto(app.origin)
+  await page.getByLabel('URL').waitFor()
+  await page.getByRole('link', { name: 'Shorten a link' }).click()
+  await page.keyboard.type(`${TARGET}?unnamed`)
+  // The second Enter arrives while the request of the first one is in flight.
+  const enter = (): Promise<void> => page.keyboard.press('Enter')
+  await halfway('?unnamed', enter, enter)
+  await page.getByText(`Your short link: ${app.origin}/go/`).waitFor()
+  await expectInView(page, '.callout.good')
   await page.getByLabel('URL').fill(`${TARGET}?&lt;b&gt;`)
   await page.getByLabel('Name').fill('escaped')
-  await page.getByRole('button', { name: 'Shorten' }).click()
+  await page.getByRole('button', { name: 'Shorten' }).dblclick()
   await page.getByRole('row', { name: /\/go\/escaped .*\?&lt;b&gt; [0-7] →/ }).waitFor()
+  page.once('dialog', (dialog) => void dialog.dismiss())
+  await page.getByLabel('Remove host d').click()
+  page.on('dialog', (dialog) => void dialog.accept())
+  // The button changes its action between the two clicks of a slow double click.
+  await page.getByLabel('Kill host d').hover()
+  for (const clickCount of [1, 2]) {
+    await page.mouse.down({ clickCount })
+    await page.mouse.up({ clickCount })
+    await page.getByLabel('Restart host d').hover()
+  }
+  await page.mouse.move(0, 0)
+  expect(posts).toEqual(['/links', '/links', '/kill/d'])
+  expect(await post('/restart/d')).toBe('204')
+  await expectSpread()
   await page.getByRole('link', { name: '/go/raft' }).focus()
   await page.locator('.way', { hasText: /key raft → shard \d → hosts [a-d]{3}$/ }).waitFor()
   await expect.poll(() => page.locator('pre').textContent(), PATIENT).toBe(source)
@@ -265,6 +289,8 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
     async () => {
       await page.locator('.grid', { hasText: /aupmemory.*bdown.*cupfs/ }).waitFor()
       expect(await page.getByRole('button', { name: 'Double the shards' }).isDisabled()).toBe(true)
+      expect(await page.locator('[aria-pressed=mixed]').allTextContents()).toEqual(['fs', 'memory'])
+      await page.getByText('a crash of the app loses new links').waitFor()
       await Promise.all(Array.from({ length: 30 }, () => write()))
 
       await page.getByRole('button', { name: 'Kill host a' }).click()
@@ -307,6 +333,7 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
     await press(`${verb} the shards`)
     await page.locator('.ring').getByText(`${shards} shards`, { exact: true }).waitFor()
     expect(await page.locator('.ring .shard').count()).toBe(shards)
+    expect(await page.locator(':focus').textContent()).toContain(verb)
     await page.evaluate(() => scrollTo(0, 0))
     await expectInView(page, '.things .card button', '.ring', '.grid td', '.uplot')
     await page.setViewportSize(PHONE)
@@ -332,16 +359,29 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
   expect(await page.getByRole('button', { name: 'sqlite' }).isDisabled()).toBe(true)
   rmSync(noDriver)
 
+  await page.route('**/*', (route) => route.abort())
+  await page.getByText('The app is not running').waitFor()
+  await page.getByRole('button', { name: 'Add a host' }).click()
+  await page.getByText('the app did not respond').waitFor()
+  await page.unrouteAll()
+  await page.getByText('the app did not respond').waitFor({ state: 'detached' })
+
   await page.route('**/picture', async (route) => {
     const json = await picture()
     // As during a reshard, when a shard's number differs from its position.
     Object.assign(json.shards[2]!, { hasQuorum: false, number: 5 })
     Object.assign(json.shards[0]!, { isNew: true })
+    // As after a swap to files that a kill has interrupted.
+    json.choice.storage = json.hosts[0]!.storage = 'fs'
     await route.fulfill({ json }).catch(() => {})
   })
   await page.getByRole('alert').getByText('shard 5').waitFor()
   for (const names of ['.ring g text', '.grid thead b'])
     expect((await page.locator(names).allTextContents()).slice(0, 3)).toEqual(['0′', '1', '5'])
+  await page.getByText('The swap is incomplete: some hosts still run memory').waitFor()
+  expect(await page.locator('[aria-pressed=true]').allTextContents()).toEqual(['raft'])
+  await press('Complete the swap')
+  expect(posts.at(-1)).toBe('/swap')
 })
 
 it('hosts in memory cannot be killed below a quorum', async () => {
@@ -375,6 +415,7 @@ it('shards without a quorum are reported, and their writes count as failed', asy
   const ids = (await hostIds()).slice(1)
   await Promise.all(ids.map((id) => post(`/kill/${id}`)))
   expect((await picture()).shards.filter((shard) => shard.hasQuorum)).toEqual([])
+  expect(await post(`/links?url=${TARGET}?late`)).toMatch(/^503 .* no quorum, restart a host/)
   await expect.poll(async () => (await picture()).writer.failed, PATIENT).toBeGreaterThan(0)
   for (const id of ids) expect(await post(`/restart/${id}`)).toBe('204')
 })

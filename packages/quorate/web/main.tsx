@@ -11,6 +11,7 @@ import { HostButtons } from './demo/host-buttons.tsx'
 import { Seats } from './demo/seats.tsx'
 import type { Demo } from './demo/use-demo.ts'
 import { useDemo } from './demo/use-demo.ts'
+import { ignoreRepeatedPresses } from './design/presses.ts'
 import { Blobs } from './pages/blobs.tsx'
 import { Hosts } from './pages/hosts.tsx'
 import { Keys } from './pages/keys.tsx'
@@ -162,4 +163,5 @@ function Disconnected({
   )
 }
 
+ignoreRepeatedPresses()
 render(<Console />, document.getElementById('console') as HTMLElement)

@@ -2,7 +2,8 @@
 import type { JSX } from 'preact'
 import type { Picture, PlacedLink } from '../picture.ts'
 import type { HostState, Role } from '../survey.ts'
-import { colourOf, hasMoved, nameOf, type Act } from './view.ts'
+import type { Act } from './use-actions.ts'
+import { colourOf, hasMoved, nameOf, removeHost } from './view.ts'
 
 const TONES = { up: 'good', joining: 'warn', draining: 'warn', down: 'bad' }
 const LESSONS = { raft: 'Raft', paxos: 'Multi-Paxos' }
@@ -97,11 +98,7 @@ function HostHeading({ host, act }: { host: HostState; act: Act }): JSX.Element 
           >
             {verb}
           </button>
-          <button
-            class="link"
-            aria-label={`Remove host ${id}`}
-            onClick={() => act(`/remove/${id}`)}
-          >
+          <button class="link" aria-label={`Remove host ${id}`} onClick={() => removeHost(act, id)}>
             Remove
           </button>
         </span>

@@ -2,24 +2,24 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Picture, PlacedLink } from '../picture.ts'
-import { colourOf, leaderOf, nameOf, post, type Pointer } from './view.ts'
+import { useActions } from './use-actions.ts'
+import { colourOf, leaderOf, nameOf, type Pointer } from './view.ts'
 
-export function LinkList(props: { picture: Picture } & Pointer): JSX.Element {
-  const { picture, link, select, hover } = props
-  const [isAdding, setAdding] = useState(false)
-  const [failure, setFailure] = useState<string>()
+const reveal = (element: Element | null): void => element?.scrollIntoView({ block: 'nearest' })
 
-  async function shorten(form: HTMLFormElement): Promise<void> {
+export function LinkList(props: { picture: Picture; isOffline: boolean } & Pointer): JSX.Element {
+  const { picture, isOffline, link, select, hover } = props
+  const { act, isBusy, failure } = useActions(isOffline)
+  const [created, setCreated] = useState<string>()
+
+  function shorten(form: HTMLFormElement): void {
     const fields = Object.fromEntries(new FormData(form)) as { name: string; url: string }
-    const name = fields.name || crypto.randomUUID().slice(0, 8)
-    const query = new URLSearchParams({ name, url: fields.url })
-    setAdding(true)
-    const reason = await post(`/links?${query}`)
-    setAdding(false)
-    setFailure(reason)
-    if (reason) return
-    form.reset()
-    select(name)
+    setCreated(undefined)
+    act(`/links?${new URLSearchParams(fields)}`, (address) => {
+      form.reset()
+      setCreated(address)
+      select(address.split('/').at(-1)!)
+    })
   }
 
   return (
@@ -29,13 +29,21 @@ export function LinkList(props: { picture: Picture } & Pointer): JSX.Element {
         class="buttons"
         onSubmit={(event) => {
           event.preventDefault()
-          shorten(event.currentTarget).catch(reportError)
+          shorten(event.currentTarget)
         }}
       >
-        <input name="url" type="url" aria-label="URL" placeholder="https://…" required />
+        <input id="url" name="url" type="url" aria-label="URL" placeholder="https://…" required />
         <input name="name" aria-label="Name" placeholder="Name (optional)" />
-        <button class="primary">{isAdding ? 'Adding…' : 'Shorten'}</button>
+        <button class="primary">{isBusy ? 'Adding…' : 'Shorten'}</button>
       </form>
+      {created && (
+        <p class="callout good" role="status" ref={reveal}>
+          Your short link:{' '}
+          <a href={created} target="_blank">
+            {created}
+          </a>
+        </p>
+      )}
       {failure && (
         <p class="callout bad" role="alert">
           {failure}

@@ -1,6 +1,7 @@
 // The page: polls the picture of the cluster, lays out its parts, and posts the user's actions.
 import { render, type JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import { ignoreRepeatedPresses } from '../../../../packages/quorate/web/design/presses.ts'
 import type { Picture } from '../picture.ts'
 import { WriterChart } from './chart.tsx'
 import { Grid } from './grid.tsx'
@@ -9,7 +10,7 @@ import { Messages } from './messages.tsx'
 import { Ring, RingLegend } from './ring.tsx'
 import { Source } from './source.tsx'
 import { ThingsToTry } from './things-to-try.tsx'
-import { OFFLINE, post, type Act } from './view.ts'
+import { useActions } from './use-actions.ts'
 
 const POLL_MS = 400
 /** The steps of a reshard are brief. */
@@ -38,14 +39,10 @@ function usePicture(): { picture: Picture | undefined; isOffline: boolean } {
 
 function Page(): JSX.Element {
   const { picture, isOffline } = usePicture()
-  const [failure, setFailure] = useState<string>()
+  const { act, failure, dismiss } = useActions(isOffline)
   const [selected, select] = useState('ring')
   const [hovered, hover] = useState<string>()
 
-  const act: Act = (path) => {
-    setFailure(undefined)
-    post(path).then((reason) => reason && setFailure(reason), reportError)
-  }
   const link = picture?.links.find(({ name }) => name === (hovered ?? selected))
   const pointer = { link, select, hover }
 
@@ -54,14 +51,14 @@ function Page(): JSX.Element {
       <Masthead />
       {isOffline && (
         <p class="callout bad" role="alert">
-          {OFFLINE}
+          The app is not running. Start it with npm run example.
         </p>
       )}
       {picture && (
         <>
           <div class="controls stack">
             <ThingsToTry picture={picture} act={act} />
-            <Messages picture={picture} failure={failure} dismiss={() => setFailure(undefined)} />
+            <Messages picture={picture} act={act} failure={failure} dismiss={dismiss} />
           </div>
           <div class="picture stack">
             <div class="cluster">
@@ -77,8 +74,8 @@ function Page(): JSX.Element {
               </div>
             </div>
             <div class="halves">
-              <LinkList picture={picture} {...pointer} />
-              <Source choice={picture.choice} />
+              <LinkList picture={picture} isOffline={isOffline} {...pointer} />
+              <Source picture={picture} />
             </div>
           </div>
         </>
@@ -98,6 +95,7 @@ function Masthead(): JSX.Element {
         </svg>
         <h1>Quorate</h1>
         <p class="tagline">A link shortener that shards, heals and grows</p>
+        <a href="#url">Shorten a link</a>
       </div>
       <p class="soft">
         <a href={MANUAL} target="_blank">
@@ -109,4 +107,5 @@ function Masthead(): JSX.Element {
   )
 }
 
+ignoreRepeatedPresses()
 render(<Page />, document.body)

@@ -1,7 +1,8 @@
-// Shows `compose.ts` in colour, with the chosen parts marked. It starts folded on a phone.
+// Shows `compose.ts` in colour, with the running parts marked. It starts folded on a phone.
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Choice } from '../setup.ts'
+import type { Picture } from '../picture.ts'
+import { runningParts } from './view.ts'
 
 const KEYWORD = /^(?:import|export|from|type|const|async|await|function|return)$/
 /** Comments, strings, calls and words. */
@@ -18,7 +19,8 @@ function kindOf(token: string, next: string): string | undefined {
     : undefined
 }
 
-export function Source({ choice }: { choice: Choice }): JSX.Element {
+export function Source({ picture }: { picture: Picture }): JSX.Element {
+  const { consensus, storage } = runningParts(picture)
   const [source, setSource] = useState('')
   useEffect(() => {
     fetch('/compose.ts')
@@ -26,8 +28,9 @@ export function Source({ choice }: { choice: Choice }): JSX.Element {
       .then(setSource, reportError)
   }, [])
   const tokens = source.split(TOKEN)
-  const isChosen = (token: string, next: string): boolean =>
-    token === `${choice.consensus}()` || (token === choice.storage && next.startsWith(':'))
+  const isRunning = (token: string, next: string): boolean =>
+    consensus.some((name) => token === `${name}()`) ||
+    (storage.includes(token) && next.startsWith(':'))
   return (
     <details class="card" open={startsOpen}>
       <summary>
@@ -36,7 +39,7 @@ export function Source({ choice }: { choice: Choice }): JSX.Element {
       <pre tabIndex={0}>
         {tokens.map((token, at) => {
           const next = tokens[at + 1] ?? ''
-          if (isChosen(token, next)) return <mark key={at}>{token}</mark>
+          if (isRunning(token, next)) return <mark key={at}>{token}</mark>
           return (
             <span key={at} class={kindOf(token, next)}>
               {token}

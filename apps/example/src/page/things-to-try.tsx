@@ -3,12 +3,14 @@ import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Picture } from '../picture.ts'
 import { ALGORITHMS, SHARDS } from '../setup.ts'
-import type { Act } from './view.ts'
+import type { Act } from './use-actions.ts'
+import { removeHost, runningParts } from './view.ts'
 
 const NO_DRIVER = 'SQLite has no driver: run npm run setup:sqlite.'
 
 export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): JSX.Element {
-  const { choice, storages, hosts } = picture
+  const { storages, hosts } = picture
+  const running = runningParts(picture)
   const [isExplained, explain] = useState(false)
   const down = hosts.find(({ state }) => state === 'down')?.id
   const victim = down ?? hosts[0]!.id
@@ -18,8 +20,8 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
   const option = (part: 'consensus' | 'storage', name: string, obstacle?: string): JSX.Element => (
     <button
       key={name}
-      aria-pressed={name === choice[part]}
-      disabled={Boolean(obstacle ?? swapObstacle)}
+      aria-pressed={running[part].includes(name) && (running[part].length === 1 || 'mixed')}
+      aria-disabled={Boolean(obstacle ?? swapObstacle)}
       title={obstacle ?? swapObstacle}
       onClick={() => act(`/swap?${part}=${name}`)}
     >
@@ -64,7 +66,7 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
         <button class="primary" onClick={() => act('/add')}>
           Add a host
         </button>
-        <button onClick={() => act(`/remove/${last}`)}>Remove {last}</button>
+        <button onClick={() => removeHost(act, last)}>Remove {last}</button>
       </Thing>
       <Resharding picture={picture} act={act} hostObstacle={swapObstacle} />
       <li class="on-phones help">
@@ -95,7 +97,7 @@ function Resharding(props: {
 
   const button = (verb: string, shards: number, bound: string | undefined): JSX.Element => (
     <button
-      disabled={Boolean(obstacle ?? bound)}
+      aria-disabled={Boolean(obstacle ?? bound)}
       title={obstacle ?? bound}
       aria-label={`${verb} the shards`}
       onClick={() => act(`/reshard?shards=${shards}`)}

@@ -1,21 +1,8 @@
 // The types, host colours and derived facts that several components of the page need.
 import type { Picture, PlacedLink } from '../picture.ts'
+import type { Choice } from '../setup.ts'
 import type { GroupState, ShardState } from '../survey.ts'
-
-export const OFFLINE = 'The app is not running. Start it with npm run example.'
-
-/** Posts an action. The page shows its progress and its failure. */
-export type Act = (path: string) => void
-
-/** Resolves with the reason if the request fails. */
-export async function post(path: string): Promise<string | undefined> {
-  try {
-    const reply = await fetch(path, { method: 'POST' })
-    return reply.ok ? undefined : `Failed: ${await reply.text()}`
-  } catch {
-    return OFFLINE
-  }
-}
+import type { Act } from './use-actions.ts'
 
 /** The link whose way is shown, and how to change it. */
 export interface Pointer {
@@ -36,6 +23,20 @@ export function colourOf(id: string | undefined): Record<string, string> {
 /** While a reshard runs, a prime tells a new shard from the old shard of the same number. */
 export function nameOf({ number, isNew }: ShardState): string {
   return isNew ? `${number}′` : `${number}`
+}
+
+/** The parts that the hosts run. There are several during a swap, and after an interrupted one. */
+export function runningParts({ hosts, shards }: Picture): Record<keyof Choice, string[]> {
+  // A shard that reports two algorithms is changing, or copying a replica.
+  const algorithms = shards.flatMap((each) => (each.algorithms.length > 1 ? [] : each.algorithms))
+  return {
+    consensus: [...new Set(algorithms)],
+    storage: [...new Set(hosts.map(({ storage }) => storage))],
+  }
+}
+
+export function removeHost(act: Act, id: string): void {
+  if (confirm(`Remove host ${id}? Its replicas move to other hosts first.`)) act(`/remove/${id}`)
 }
 
 export function leaderOf({ roles, hasQuorum }: GroupState): string | undefined {

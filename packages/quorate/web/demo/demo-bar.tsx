@@ -15,7 +15,7 @@ const PARTS = [
 ] as const
 
 export function DemoBar({ demo, isEmpty }: { demo: Demo; isEmpty: boolean }): JSX.Element {
-  const { view, isBusy, problem, dismiss, run } = demo
+  const { view, isBusy, problem, notice, dismiss, run } = demo
   const { consensus, storage, partitioner, hasTraffic } = view
   const [target, setTarget] = useState<Parts>()
   const propose = (change: Partial<Parts>): void => {
@@ -47,18 +47,18 @@ export function DemoBar({ demo, isEmpty }: { demo: Demo; isEmpty: boolean }): JS
       <div class="buttons">
         <button
           class={isEmpty ? 'primary' : ''}
-          disabled={isBusy}
+          aria-disabled={isBusy}
           onClick={() => run({ action: 'load' })}
         >
           Load sample data
         </button>
         <button
-          disabled={isBusy}
+          aria-disabled={isBusy}
           onClick={() => run({ action: hasTraffic ? 'stop-traffic' : 'start-traffic' })}
         >
           {hasTraffic ? 'Stop' : 'Start'} traffic
         </button>
-        <button disabled={isBusy} onClick={() => run({ action: 'add' })}>
+        <button aria-disabled={isBusy} onClick={() => run({ action: 'add' })}>
           Add host
         </button>
       </div>
@@ -66,6 +66,11 @@ export function DemoBar({ demo, isEmpty }: { demo: Demo; isEmpty: boolean }): JS
       {!target && isBusy && !problem && (
         <p class="toast callout info working" role="status">
           {view.step ?? 'Working'}…
+        </p>
+      )}
+      {!target && !isBusy && notice && (
+        <p class="toast callout good" role="status">
+          {notice}. <button onClick={dismiss}>Dismiss</button>
         </p>
       )}
       {!target && problem && (

@@ -33,9 +33,10 @@ export function HostButtons({
     <div class="buttons">
       {actions.map((action, at) => (
         <button
-          key={at}
+          // Kill and Start are one element, which keeps the focus.
+          key={action === 'kill' || action === 'restart' ? 'process' : at}
           class={action === 'kill' ? 'danger' : ''}
-          disabled={demo.isBusy}
+          aria-disabled={demo.isBusy}
           aria-label={`${LABELS[action]} host ${id}`}
           onClick={() => demo.run({ action, host: id })}
         >

@@ -133,7 +133,7 @@ export function SwapDialog({
           {!result && (
             <button
               class="primary"
-              disabled={isBusy}
+              aria-disabled={isBusy}
               onClick={() => run({ action: 'swap', ...Object.fromEntries(changes) })}
             >
               Swap

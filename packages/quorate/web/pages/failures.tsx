@@ -87,11 +87,11 @@ function Actions({ store, close, filter, canRetry, subject }: ActionsProps): JSX
       {problem && <Alert>{problem}.</Alert>}
       <div class="buttons end">
         <button onClick={close}>Close</button>
-        <button class="danger" disabled={isBusy} onClick={() => run('dismiss')}>
+        <button class="danger" aria-disabled={isBusy} onClick={() => run('dismiss')}>
           Dismiss {subject}
         </button>
         {canRetry && (
-          <button class="primary" disabled={isBusy} onClick={() => run('retry')}>
+          <button class="primary" aria-disabled={isBusy} onClick={() => run('retry')}>
             Retry {subject}
           </button>
         )}

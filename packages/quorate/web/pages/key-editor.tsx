@@ -1,5 +1,5 @@
 // Creates, edits and deletes one key or record. Every write is conditional on the version that the user has seen.
-import type { JSX } from 'preact'
+import type { JSX, TargetedKeyboardEvent } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { flatKey } from '@quorate/core'
 import { tupleIn } from '../../src/json/tuple-json.ts'
@@ -35,6 +35,13 @@ interface EditorProps<Base> {
   readonly source: EditedData<Base>
   readonly onChange: () => void
   readonly close: () => void
+}
+
+/** A key may contain line breaks, so its field is a text area. Shift+Enter types one. */
+function submitOnEnter(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
+  if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return
+  event.preventDefault()
+  event.currentTarget.form?.requestSubmit()
 }
 
 export function KeyEditor<Base>({ name, source, onChange, close }: EditorProps<Base>): JSX.Element {
@@ -80,10 +87,9 @@ export function KeyEditor<Base>({ name, source, onChange, close }: EditorProps<B
       .finally(() => setPhase('editing'))
       .catch((failure: Error) => setProblem(failure.message))
   }
-  const remove = (): void => {
+  const askToDelete = (): void => {
     setEdited(draft)
-    if (phase === 'confirming') write(source.delete(key, draft))
-    else setPhase('confirming')
+    setPhase('confirming')
   }
   return (
     <Dialog title={`${name === undefined ? 'New' : 'Edit'} ${noun}`} close={close}>
@@ -91,6 +97,7 @@ export function KeyEditor<Base>({ name, source, onChange, close }: EditorProps<B
         class="stack"
         onSubmit={(event) => {
           event.preventDefault()
+          if (isBlocked) return
           if (typed === undefined)
             setProblem(
               'A tuple must be a JSON array of strings and numbers, such as ["users", 42].',
@@ -108,6 +115,7 @@ export function KeyEditor<Base>({ name, source, onChange, close }: EditorProps<B
             value={name === undefined ? typedKey : shownKey(name)}
             placeholder={keyType === 'tuple' ? '["users", 42]' : undefined}
             onInput={(event) => setTypedKey(event.currentTarget.value)}
+            onKeyDown={submitOnEnter}
           />
         </label>
         {name === undefined && (
@@ -159,16 +167,24 @@ export function KeyEditor<Base>({ name, source, onChange, close }: EditorProps<B
           </div>
         )}
         {(problem ?? error) && <Alert>{problem ?? error?.message}</Alert>}
+        {phase === 'confirming' && !isBlocked && (
+          <p class="callout bad bar" role="alert">
+            Delete this {noun} permanently?
+            <button type="button" class="danger" onClick={() => write(source.delete(key, draft))}>
+              Confirm delete
+            </button>
+          </p>
+        )}
         <div class="buttons end">
           {exists && (
-            <button type="button" class="danger" disabled={isBlocked} onClick={remove}>
-              {phase === 'confirming' ? 'Confirm delete' : 'Delete'}
+            <button type="button" class="danger" aria-disabled={isBlocked} onClick={askToDelete}>
+              Delete
             </button>
           )}
           <button type="button" onClick={close}>
             Cancel
           </button>
-          <button class="primary" disabled={isBlocked}>
+          <button class="primary" aria-disabled={isBlocked}>
             Save
           </button>
         </div>

@@ -36,7 +36,7 @@ export function Overview({ cluster: { view, points, events }, demo }: PageProps)
           )}
           {demo && view.findings.length === 0 && view.shards.every(({ keys }) => keys === 0) && (
             <Card title="Your cluster is running">
-              <p class="findings soft">
+              <p class="soft">
                 Load the sample data and start traffic. Then kill a host, or swap the consensus
                 algorithm, and check that your keys are still there.{' '}
                 <a href="#/seats">Book a seat</a> to try a custom store.

@@ -19,7 +19,7 @@ export function ServiceOff({ name, demo }: { name: string; demo: Demo | undefine
     >
       <button
         class="primary"
-        disabled={demo.isBusy}
+        aria-disabled={demo.isBusy}
         onClick={() => demo.run({ action: 'enable-services' })}
       >
         Enable topics and blobs

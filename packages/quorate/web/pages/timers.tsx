@@ -123,7 +123,7 @@ function Confirmation({
         {problem && <Alert>{problem}.</Alert>}
         <div class="buttons end">
           <button onClick={close}>Close</button>
-          <button class="danger" disabled={isBusy} onClick={confirm}>
+          <button class="danger" aria-disabled={isBusy} onClick={confirm}>
             {action}
           </button>
         </div>

@@ -1,6 +1,6 @@
 // A list from the host with prefix search, paging and live updates: keys, topics, blobs, locks, timers or records.
 import type { ComponentChildren, JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { flatPrefix } from '@quorate/core'
 import { tupleIn } from '../../src/json/tuple-json.ts'
 import type { Bytes, Listing } from '../../src/server/console/view.ts'
@@ -12,6 +12,7 @@ import type { TableProps } from './parts.tsx'
 import { Alert, Empty, Pager, Table } from './parts.tsx'
 import { KeyType } from './tuples.tsx'
 
+const UNAVAILABLE = new Set(['NO_QUORUM', 'TIMEOUT', 'UNAVAILABLE'])
 const TYPING_MS = 200
 const REFRESH_MS_MIN = 2_000
 
@@ -72,9 +73,22 @@ export function List<Row>({
   const { rows, next, hidden = [] } = shown.current ?? {}
   const go = (page: number): void =>
     data && setPaging({ search, starts: [...starts, next ?? ''].slice(0, page) })
+  // If the row that has the focus disappears, the list keeps the focus.
+  const card = useRef<HTMLDivElement>(null)
+  const hadFocus = card.current?.contains(document.activeElement)
+  useLayoutEffect(() => {
+    if (hadFocus && document.activeElement === document.body)
+      card.current?.focus({ preventScroll: true })
+  })
+  const isUnavailable = error instanceof ApiError && UNAVAILABLE.has(error.code)
   if (shown.current !== undefined && rows === undefined) return <div class="card">{off}</div>
   return (
-    <div class="card" aria-busy={data === undefined && error === undefined}>
+    <div
+      class="card"
+      ref={card}
+      tabIndex={-1}
+      aria-busy={data === undefined && error === undefined}
+    >
       <div class="bar">
         <input
           type="search"
@@ -93,7 +107,17 @@ export function List<Row>({
           Not filtered: a tuple must be a JSON array of strings and numbers, such as ["users", 42].
         </Alert>
       )}
-      {error && (
+      {isUnavailable && (
+        <Alert>
+          The {name} cannot be read now, usually because a shard has no quorum. See the{' '}
+          <a href="#/overview">overview</a> for what to do.
+          <details>
+            <summary>Error</summary>
+            {error.message}.
+          </details>
+        </Alert>
+      )}
+      {error && !isUnavailable && (
         <Alert>
           {error.message}.
           {error instanceof ApiError &&

@@ -95,7 +95,7 @@ export function Segments({
           key={name}
           type="button"
           aria-pressed={name === value}
-          disabled={disabled}
+          aria-disabled={disabled}
           onClick={() => name !== value && set(name)}
         >
           {text}
@@ -158,7 +158,7 @@ export function Pager({
 }): JSX.Element | null {
   if (page === 0 && !hasNext) return null
   return (
-    <div class="buttons">
+    <div class="buttons" data-repeats>
       <button disabled={page === 0} onClick={() => go(page - 1)}>
         Previous
       </button>

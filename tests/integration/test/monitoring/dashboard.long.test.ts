@@ -60,8 +60,8 @@ describe.skipIf(lacksBrowser)('the page', () => {
   let browser: Browser
   let page: Page
   const see = (text: string): Promise<void> => page.getByText(text).first().waitFor()
-  const click = (name: string): Promise<void> =>
-    page.getByRole('button', { name, exact: true }).click()
+  const button = (name: string) => page.getByRole('button', { name, exact: true })
+  const click = (name: string): Promise<void> => button(name).click()
   const field = (name: string) => page.getByRole('textbox', { name })
   const health = (word: string): Promise<void> => page.locator(`[data-health=${word}]`).waitFor()
   const closed = (): Promise<void> => page.getByRole('dialog').waitFor({ state: 'detached' })
@@ -77,18 +77,24 @@ describe.skipIf(lacksBrowser)('the page', () => {
     await see(SCRIPT)
     await click('New key')
     await field('Key').fill('greeting')
-    await click('Save')
+    await field('Key').press('Enter')
     await see('This key already exists')
-    await field('Key').fill('<b>\n..')
+    await field('Key').fill('<b>')
+    await field('Key').press('Shift+Enter')
+    await field('Key').pressSequentially('..')
     await field('Value').fill('one\ntwo')
     expect(await page.content()).not.toContain('maxlength')
     await click('Save')
     await click('<b>\\x0a..')
     expect((await ask('/v1/kv/%3Cb%3E%0A..')).body).toBe('one\ntwo')
-    await click('Delete')
+    await button('Delete').dblclick()
+    await see('Delete this key permanently?')
+    expect((await ask('/v1/kv/%3Cb%3E%0A..')).status).toBe(200)
     await click('Confirm delete')
     await closed()
     expect((await ask('/v1/kv/%3Cb%3E%0A..')).status).toBe(404)
+    await button('<b>\\x0a..').waitFor({ state: 'detached' })
+    expect(await page.locator('main :focus').count()).toBe(1)
   })
 
   it('creates, shows and finds a tuple key, apart from a string that looks like it', async () => {
@@ -141,13 +147,17 @@ describe.skipIf(lacksBrowser)('the page', () => {
     await health('Degraded')
     await see('Host c is unreachable.')
     await see('Under-replicated: 4 of 4 shards')
+    await see('unreachable for 5 min (--replace-after). It also needs a spare host')
     await visit(page, 'Shards')
     await see('4 under-replicated')
     const counts = ['tbody tr', '[data-role=leader]', '[data-role=down]'].map((cells) =>
       page.locator(cells).count(),
     )
     expect(await Promise.all(counts)).toEqual([4, 4, 4])
-    await cluster.start('c')
+    await cluster.kill('b')
+    await visit(page, 'Keys')
+    await see('The keys cannot be read now')
+    await Promise.all(['b', 'c'].map((id) => cluster.start(id)))
   })
 
   it(

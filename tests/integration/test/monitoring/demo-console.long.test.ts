@@ -117,14 +117,20 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
   })
 
   it('loads sample data, and shows it on accessible pages', async () => {
+    await fetch(`${origin}/v1/kv/sample/countries/FR`, { method: 'PUT', body: 'edited' })
     expect(await act('Load sample data')).toBeUndefined()
+    await see('No existing key was changed')
+    expect(await entries('sample/countries/FR')).toEqual([['sample/countries/FR', 'edited']])
     sample = await entries('sample/c')
     expect(sample.length).toBeGreaterThan(300)
     await visit(page, 'Topics')
     expect(await act('Enable topics and blobs')).toBeUndefined()
     await visit(page, 'Seats')
-    for (const seat of ['A1, free', /^A1 .*held/, 'A2, free'])
-      expect(await act(seat)).toBeUndefined()
+    const posts: string[] = []
+    page.on('request', (sent) => sent.method() === 'POST' && posts.push(sent.url()))
+    await page.getByRole('button', { name: 'A1, free' }).dblclick()
+    for (const seat of [/^A1 .*held/, 'A2, free']) expect(await act(seat)).toBeUndefined()
+    expect(posts).toHaveLength(3)
     expect(await act('Start traffic')).toBeUndefined()
     const pages = {
       Hosts: 'Highest lag',
@@ -340,6 +346,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await click('Cancel')
     await click('Dismiss')
     expect(await act(`Start host ${leader}`)).toBeUndefined()
+    await page.getByLabel(`Kill host ${leader}`).and(page.locator(':focus')).waitFor()
   })
 
   it('follows quorate consensus, and swaps back under traffic without a failed call', async () => {

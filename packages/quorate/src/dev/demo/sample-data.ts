@@ -7,6 +7,7 @@ import type { Log } from '@quorate/log'
 export const SAMPLE_TOPIC = 'sample-visits'
 const LANGUAGES = ['en', 'de', 'es', 'fr']
 const SESSIONS = 20
+const ABSENT = { absent: true } as const
 
 function tables(): Readonly<Record<string, readonly (readonly [id: string, value: object])[]>> {
   const named = (type: Intl.DisplayNamesType, codes: readonly string[]): [string, object][] => {
@@ -32,15 +33,19 @@ function tables(): Readonly<Record<string, readonly (readonly [id: string, value
   }
 }
 
-/** Writes several hundred keys below `sample/`, some with a TTL. */
+/** Writes several hundred keys below `sample/`, some with a TTL. Keys that exist stay as they are. */
 export async function loadSampleKeys(kv: KvClient): Promise<void> {
   for (const [table, rows] of Object.entries(tables()))
     await Promise.all(
-      rows.map(([id, value]) => kv.put(`sample/${table}/${id}`, JSON.stringify(value))),
+      rows.map(([id, value]) =>
+        kv.compareAndSet(`sample/${table}/${id}`, ABSENT, JSON.stringify(value)),
+      ),
     )
   await Promise.all(
     Array.from({ length: SESSIONS }, (_, at) =>
-      kv.put(`sample/sessions/${100 + at}`, '{"role":"guest"}', { ttlMs: (at + 1) * 600_000 }),
+      kv.compareAndSet(`sample/sessions/${100 + at}`, ABSENT, '{"role":"guest"}', {
+        ttlMs: (at + 1) * 600_000,
+      }),
     ),
   )
 }

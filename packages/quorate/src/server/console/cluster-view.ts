@@ -7,11 +7,15 @@ import { findingsOf } from './findings.ts'
 import type { HostReport } from './host-reports.ts'
 import type { ClusterView, HostView, ShardSummary, ShardView } from './view.ts'
 
+type Settings = Pick<ClusterView, 'consensus' | 'storage'> & {
+  readonly replaceAfterMs?: number | undefined
+}
+
 /** Combines what the hosts have reported. The summary and the rows derive from the same replicas, so they agree. */
 export function clusterViewOf(
   { status, overview }: { readonly status: KvStatus; readonly overview: ClusterOverview },
   reports: ReadonlyMap<string, HostReport>,
-  choice: Pick<ClusterView, 'consensus' | 'storage'>,
+  { replaceAfterMs, ...choice }: Settings,
   stores: ClusterView['stores'] = [],
 ): ClusterView {
   const replicasOf = new Map(overview.hosts.map(({ id }): [string, ShardView[]] => [id, []]))
@@ -63,5 +67,5 @@ export function clusterViewOf(
     paused,
     mapError,
   }
-  return { ...view, findings: findingsOf(view, status) }
+  return { ...view, findings: findingsOf(view, status, replaceAfterMs) }
 }

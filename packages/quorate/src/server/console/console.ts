@@ -33,6 +33,8 @@ interface ConsoleContext extends Pick<ClusterView, 'consensus' | 'storage'> {
   readonly kv: EmbeddedKv
   readonly topics: Log | undefined
   readonly activity: Activity
+  /** The option of this host, if it was given. */
+  readonly replaceAfterMs?: number | undefined
 }
 
 type Read = (call: Call) => Promise<object>
@@ -42,7 +44,7 @@ export function openConsole(
   context: ConsoleContext,
 ): Pick<HttpContext, 'view' | 'consoleRoutes'> &
   Pick<Closeable, 'close'> & { readonly recorder: Recorder } {
-  const { host, kv, topics, activity, consensus, storage } = context
+  const { host, kv, topics, activity, consensus, storage, replaceAfterMs } = context
   const recorder: Recorder = new Recorder({
     id: host.id,
     clock: host.clock,
@@ -57,7 +59,7 @@ export function openConsole(
     return clusterViewOf(
       read,
       reports,
-      { consensus, storage },
+      { consensus, storage, replaceAfterMs },
       storesOf(read.status, host.clock.now()),
     )
   }

@@ -1,4 +1,5 @@
 // The console's diagnosis: what is wrong with a cluster, and what an operator should do about it.
+import { REPLACE_AFTER_MS } from '@quorate/cluster/internal'
 import type { KvStatus } from '@quorate/kv'
 import { awaitedStart } from '../../membership/availability.ts'
 import { consensusText } from '../../membership/consensus.ts'
@@ -16,7 +17,11 @@ type Facts = Omit<ClusterView, 'findings'>
 type Found = Generator<readonly [level: Finding['level'], text: string, advice: string]>
 
 /** All findings, the most severe first. */
-export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
+export function findingsOf(
+  view: Facts,
+  status: KvStatus,
+  replaceAfterMs: number = REPLACE_AFTER_MS,
+): readonly Finding[] {
   const awaited = awaitedStart(status)
   if (awaited !== undefined)
     return [
@@ -27,7 +32,7 @@ export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
       },
     ]
   return [
-    ...availability(view, status),
+    ...availability(view, status, replaceAfterMs),
     ...slowHosts(status),
     ...expiredCertificates(status),
     ...resources(status),
@@ -39,7 +44,7 @@ export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
     .toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
 }
 
-function* availability(view: Facts, status: KvStatus): Found {
+function* availability(view: Facts, status: KvStatus, replaceAfterMs: number): Found {
   const { hosts, shards, leaderless, underReplicated } = view
   const share = (count: number): string => `${count} of ${shards.length} shards`
   const down = hosts.filter(({ reachable }) => !reachable).map(({ id }) => id)
@@ -84,7 +89,7 @@ function* availability(view: Facts, status: KvStatus): Found {
     yield [
       'degraded',
       `Under-replicated: ${someOf(short)}`,
-      'Replicas are repaired automatically once enough hosts are running.',
+      repairAdvice(view, down, replaceAfterMs),
     ]
   for (const { name, health, error } of status.services ?? [])
     if (health === undefined) yield ['notice', `The health of ${name} is unknown`, `${error}.`]
@@ -102,6 +107,17 @@ function* availability(view: Facts, status: KvStatus): Found {
       'One host failure would cause an outage',
       'Run at least three hosts, and set `quorate replicas 3`.',
     ]
+}
+
+function repairAdvice(view: Facts, down: readonly string[], afterMs: number): string {
+  if (down.length === 0) return 'Replicas are repaired automatically once enough hosts are running.'
+  if (afterMs >= Number.MAX_SAFE_INTEGER)
+    return 'Automatic repair is off (`--replace-after 0`). Restart or replace the unreachable hosts.'
+  const wait = afterMs % 60_000 === 0 ? `${afterMs / 60_000} min` : `${afterMs / 1_000} s`
+  const usable = view.hosts.filter(({ reachable, state }) => reachable && state === 'active')
+  const spare =
+    usable.length < (view.replicationFactor ?? 1) ? ' It also needs a spare host: add one.' : ''
+  return `The repair starts once a host has been unreachable for ${wait} (\`--replace-after\`).${spare}`
 }
 
 function* consensusChange({ consensus }: KvStatus): Found {

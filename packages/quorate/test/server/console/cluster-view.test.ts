@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { overviewOf } from '../../../src/membership/overview.ts'
 import { clusterViewOf } from '../../../src/server/console/cluster-view.ts'
 
-function viewOf(up: readonly string[], ofA: Partial<HostStatus> = {}) {
+function viewOf(up: readonly string[], ofA: Partial<HostStatus> = {}, replaceAfterMs?: number) {
   const voters = ['a', 'b', 'c']
   const counts = {
     appliedIndex: 1,
@@ -50,6 +50,7 @@ function viewOf(up: readonly string[], ofA: Partial<HostStatus> = {}) {
   return clusterViewOf({ status, overview: overviewOf(status, undefined) }, new Map(), {
     consensus: 'raft',
     storage: 'fs',
+    replaceAfterMs,
   })
 }
 
@@ -65,6 +66,15 @@ it('reports a lost quorum first, even if the leader responds', () => {
     level: 'unavailable',
     text: 'No quorum in 1 of 1 shards',
   })
+})
+
+it.each([
+  [undefined, 'once a host has been unreachable for 5 min'],
+  [8_000, 'once a host has been unreachable for 8 s'],
+  [Number.MAX_SAFE_INTEGER, 'Automatic repair is off'],
+])('says when the repair starts if replaceAfterMs is %s', (replaceAfterMs, advice) => {
+  const { findings } = viewOf(['a', 'b'], {}, replaceAfterMs)
+  expect(findings.find(({ text }) => text.startsWith('Under-replicated'))?.advice).toContain(advice)
 })
 
 it.each([
