@@ -8,6 +8,7 @@ RUN npm install --omit=dev --ignore-scripts quorate@file:quorate.tgz && rm quora
 FROM gcr.io/distroless/nodejs24-debian13:nonroot
 COPY --from=install /app /app
 COPY --from=install --chown=nonroot:nonroot /data /data
+# The container needs QUORATE_SECRET and QUORATE_ADMIN_PASSWORD, or the same names with _FILE.
 ENV NODE_ENV=production QUORATE_DATA=/data QUORATE_BIND=0.0.0.0
 VOLUME /data
 EXPOSE 7401 7501

@@ -1,5 +1,6 @@
 # Three hosts on one machine: npm run pack && docker compose -f deploy/docker/compose.yaml up --build
-# Clients of this machine reach them at ports 7401 to 7403.
+# Set QUORATE_SECRET and QUORATE_ADMIN_PASSWORD first, in the environment or in a file .env beside this one.
+# Clients of this machine reach the hosts at ports 7401 to 7403, and sign in as root.
 name: quorate
 x-host: &host
   image: quorate
@@ -16,7 +17,8 @@ x-host: &host
     interval: 10s
 x-settings: &settings
   QUORATE_CLUSTER: compose
-  QUORATE_BOOTSTRAP_QUORUM: all
+  QUORATE_SECRET: ${QUORATE_SECRET:?set it to the output of openssl rand -hex 32}
+  QUORATE_ADMIN_PASSWORD: ${QUORATE_ADMIN_PASSWORD:?set it to the password of the user root}
   # For a new cluster, add QUORATE_SHARDS: auto. A cluster that was created without it refuses it.
   QUORATE_PEERS: a=ws://a:7501,b=ws://b:7501,c=ws://c:7501
 services:

@@ -29,6 +29,7 @@ ip link set lo up
 mount --bind -o ro "$root" "$root"
 mount --bind /dev/null "$root/dev/null"
 read -ra command < <({ instruction ENTRYPOINT && instruction CMD; } | tr -d '[],' | xargs)
+export QUORATE_SECRET=secret-of-this-trial QUORATE_ADMIN_PASSWORD=password-of-this-trial
 compose=$(docker-compose --file "$here/compose.yaml" config --format json)
 environment() { # id of the host
   instruction ENV
@@ -52,7 +53,10 @@ stop() { # signal, name of the container; returns its exit code
 }
 ready() { curl -sf --noproxy '*' --retry 60 --retry-all-errors --retry-delay 1 -o /dev/null "http://$1:7401/readyz"; }
 # As on the machine that runs Compose, the names of the hosts mean nothing to the client.
-quorate() { node "$root/app/node_modules/quorate/bin/quorate.mjs" "$@" --connect ws://127.0.0.1:7401; }
+quorate() {
+  node "$root/app/node_modules/quorate/bin/quorate.mjs" "$@" --connect ws://127.0.0.1:7401 \
+    --user root --password-file - <<<"$QUORATE_ADMIN_PASSWORD"
+}
 trap 'tail -n 5 "$work"/*.log' ERR
 
 start a a 127.0.0.1 && start b b 127.0.0.2 && start c c 127.0.0.3

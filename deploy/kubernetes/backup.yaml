@@ -38,15 +38,20 @@ spec:
               env:
                 - name: POD
                   valueFrom: { fieldRef: { fieldPath: metadata.name } }
-                # A secured cluster needs the token of an admin.
-                - name: QUORATE_TOKEN
-                  valueFrom: { secretKeyRef: { name: quorate-backup, key: token, optional: true } }
+                - { name: QUORATE_USER, value: root }
+                - { name: QUORATE_PASSWORD_FILE, value: /etc/quorate-secrets/admin-password }
               resources: { requests: { cpu: 250m, memory: 256Mi }, limits: { memory: 1Gi } }
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities: { drop: [ALL] }
-              volumeMounts: [{ name: backups, mountPath: /backups }]
+              volumeMounts:
+                - { name: backups, mountPath: /backups }
+                - { name: secrets, mountPath: /etc/quorate-secrets, readOnly: true }
           volumes:
             - name: backups
               persistentVolumeClaim: { claimName: quorate-backups }
+            - name: secrets
+              secret:
+                secretName: quorate
+                items: [{ key: admin-password, path: admin-password }]

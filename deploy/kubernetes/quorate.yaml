@@ -1,5 +1,5 @@
 # Three hosts that survive the loss of one: kubectl apply -f quorate.yaml
-# Without certificates every pod of the cluster can use the store: docs/operate/tls.md.
+# It needs the Secret quorate, with the keys secret and admin-password: docs/operate/deployment.md.
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: quorate }
@@ -10,8 +10,9 @@ data:
       quorate-0: ws://quorate-0.quorate-hosts:7501
       quorate-1: ws://quorate-1.quorate-hosts:7501
       quorate-2: ws://quorate-2.quorate-hosts:7501
-    # Creating the cluster needs all three, so two pods with empty volumes never create a second one.
-    bootstrap-quorum: all
+    secret-file: /etc/quorate-secrets/secret
+    # Creates the user root in a new cluster. Pods that join sign in with it.
+    admin-password-file: /etc/quorate-secrets/admin-password
     # For a new cluster, add "shards: auto". A cluster that was created without it refuses it.
     # For pods that are not listed above, or were removed and return with an empty volume.
     join: ws://quorate:7401
@@ -120,9 +121,12 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: config, mountPath: /etc/quorate }
+            - { name: secrets, mountPath: /etc/quorate-secrets, readOnly: true }
       volumes:
         - name: config
           configMap: { name: quorate }
+        - name: secrets
+          secret: { secretName: quorate }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

@@ -42,7 +42,7 @@ import { settingsOf } from './src/config/settings.ts'
 export { exitCodes } from './src/process/exit-codes.ts'
 export const program = new Command('quorate')
 for (const group of commandGroups) (await group.load())(program)
-export const settings = settingsOf(program.commands.find((command) => command.name() === 'serve'))
+export const settings = settingsOf(program.commands.find((command) => command.name() === 'serve')).filter(({ option }) => !option.hidden)
 `
 
 /** @returns {Promise<Definitions>} */

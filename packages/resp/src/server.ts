@@ -15,7 +15,12 @@ import {
   systemClock,
 } from '@quorate/core'
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
-import { rejectUnknownOptions, requirePart, responseBudget } from '@quorate/core/internal'
+import {
+  isLoopback,
+  rejectUnknownOptions,
+  requirePart,
+  responseBudget,
+} from '@quorate/core/internal'
 import { kvLimits, serviceAccess } from '@quorate/kv'
 import type { AdapterKv, Consistency, KvView } from '@quorate/kv'
 import { certificateGate, requiresCertificate } from './certificate-gate.ts'
@@ -29,7 +34,7 @@ import type { RequestLimits } from './protocol/requests.ts'
 import { findEngine } from './scripts/lua-engine.ts'
 import { LuaThreads } from './scripts/lua-threads.ts'
 import { ScriptCache } from './scripts/script-cache.ts'
-import { RedisHosts, isLoopback } from './store/hosts.ts'
+import { RedisHosts } from './store/hosts.ts'
 import { Lanes } from './store/lanes.ts'
 import { Users } from './users.ts'
 import type { RedisSignIn } from './users.ts'

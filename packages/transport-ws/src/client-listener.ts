@@ -17,6 +17,7 @@ import {
 } from '@quorate/core'
 import { rejectUnknownOptions, requestBudget } from '@quorate/core/internal'
 import { nodeConnection, type NodeConnection } from './client-socket.ts'
+import { isInsecure, openListener } from './credentials.ts'
 import { Listening, type Accepted, type ListenOptions } from './listening.ts'
 import { payloadBytesMax } from './paced-sender.ts'
 import { positive } from './positive.ts'
@@ -59,11 +60,19 @@ export interface WebSocketListenerOptions extends ListenOptions {
    * A browser sends its cookies, cached password and client certificate automatically. Any page
    * whose origin is in `origins` can therefore connect with those credentials.
    *
-   * @defaultValue Every client is accepted, without an identity.
+   * @defaultValue Every client is accepted, without an identity. The listener then serves only
+   *   loopback addresses, unless it requires client certificates or is `insecure`.
    */
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
+  /**
+   * Allows an address other than loopback without `authenticate` or client certificates. Any program
+   * that reaches the port can then use it.
+   *
+   * @defaultValue `false`
+   */
+  readonly insecure?: boolean | undefined
   /**
    * Maps an identity from `authenticate` to a user. The listener's connection and memory limits are
    * shared fairly among users.
@@ -169,6 +178,7 @@ const OPTIONS = [
   'origins',
   'hosts',
   'authenticate',
+  'insecure',
   'userOf',
   'isReady',
   'connectionsMax',
@@ -189,6 +199,7 @@ class WsListener implements WebSocketListener {
   readonly #firstTls: TlsOptions
   readonly #sockets = new Sockets()
   readonly #connections = new Set<NodeConnection>()
+  readonly #isInsecure: boolean
   readonly #checkIntervalMs: number
   readonly #queueBytesMax: number
   readonly #waiting: FairPool
@@ -209,6 +220,7 @@ class WsListener implements WebSocketListener {
       throw new QuorateError('INVALID_OPTIONS', `webSocketListener: ${message}`)
     }
     this.#options = options
+    this.#isInsecure = isInsecure(options.insecure, 'webSocketListener')
     this.#firstTls = { ...options.tls }
     this.#checkIntervalMs = positive('checkIntervalMs', options.checkIntervalMs, 10_000)
     this.#queueBytesMax = positive('queueBytesMax', options.queueBytesMax, 8_388_608)
@@ -236,6 +248,7 @@ class WsListener implements WebSocketListener {
     const warn = sparseWarnings(clock, context.logger)
     this.#context = context
     this.#onConnection = onConnection
+    const isAuthenticated = options.authenticate !== undefined || context.asksForToken === true
     const gate = {
       connectionsMax: positive('connectionsMax', options.connectionsMax, 10_000),
       connectionsPerAddressMax: positive(
@@ -251,6 +264,7 @@ class WsListener implements WebSocketListener {
         .flat()
         .flatMap((name) => (typeof name === 'string' ? name.toLowerCase() : [])),
       authenticate: options.authenticate,
+      refuseNetwork: isAuthenticated || this.#isInsecure ? undefined : openListener,
       refusesTokenProbes: context.asksForToken !== true,
       userOf: options.userOf,
       isReady: options.isReady,
@@ -260,7 +274,8 @@ class WsListener implements WebSocketListener {
       clock,
       tls: options.tls,
       onAccepted: (accepted) => this.#accepted(accepted),
-      onRejected: (reason, address) => warn({ reason, address }, 'a client was rejected'),
+      onRejected: (reason, address, fields) =>
+        warn({ ...fields, reason, address }, 'a client was rejected'),
     })
     await this.#listening.listen()
     if (this.status !== 'opening') throw closedError()
@@ -347,7 +362,7 @@ function closedError(): QuorateError {
  * The port opens when a server, such as `serveKv` or `serveStores`, starts the listener.
  *
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid. Some values are checked only when
- *   the listener starts.
+ *   the listener starts, such as an address other than loopback without credentials.
  *
  * @example
  * ```ts

@@ -1,6 +1,7 @@
 // Accepts WebSocket upgrade requests, for both the peer transport and the client listener. It
 // either listens on a port of its own or attaches to an HTTP server supplied by the caller. It
-// enforces the connection limits, the handshake timeout and the list of allowed origins.
+// enforces the connection limits, the handshake timeout and the list of allowed origins, and keeps a
+// port without credentials from the network.
 import { createServer, type IncomingMessage, type Server } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer } from 'node:https'
 import { Socket, type AddressInfo } from 'node:net'
@@ -8,17 +9,20 @@ import type { Duplex } from 'node:stream'
 import type { TlsOptions, TLSSocket } from 'node:tls'
 import {
   QuorateError,
+  isQuorateError,
   temporaryListenError,
   type Clock,
+  type LogFields,
   type MaybePromise,
   type Timer,
 } from '@quorate/core'
-import { TOKEN_PROBE } from '@quorate/core/internal'
+import { TOKEN_PROBE, isLoopback } from '@quorate/core/internal'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { ConnectionSlots, type Slot } from './connection-slots.ts'
+import { requiresCertificates } from './credentials.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
-import { expiryHeader } from './refusal.ts'
+import { refusalHeader } from './refusal.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 
@@ -41,7 +45,7 @@ export interface ListenOptions {
    * Bind address.
    *
    * The default address is not reachable from other machines. As in Node, `''` and `null` bind all
-   * network interfaces.
+   * network interfaces. An address other than loopback needs credentials, or `insecure`.
    *
    * @defaultValue `'127.0.0.1'`
    */
@@ -84,6 +88,11 @@ export interface GateOptions {
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
   /**
+   * Creates the error for an address other than loopback. It is `undefined` if the port may have
+   * such an address, because its owner authenticates connections or was given `insecure`.
+   */
+  readonly refuseNetwork: ((address: string) => QuorateError) | undefined
+  /**
    * Whether to refuse token probes without calling `authenticate`. A token probe is a connection
    * attempt in which a client leaves out its token on purpose, to learn whether the port expects
    * the token in a header or in a message. `authenticate` might count a probe as a failed sign-in.
@@ -122,7 +131,7 @@ export interface ListeningContext {
   /** Certificates, if the port uses TLS. */
   readonly tls?: TlsOptions | undefined
   onAccepted(accepted: Accepted): void
-  onRejected(reason: string, address: string): void
+  onRejected(reason: string, address: string, fields?: LogFields): void
 }
 
 /** A socket that counts against the limits until it is closed. */
@@ -204,14 +213,27 @@ export class Listening {
   }
 
   /**
-   * Binds the port and starts listening. Does nothing if the caller supplied the server.
+   * Binds the port and starts listening, unless the caller supplied the server. Then checks the
+   * address, which is known only now if `host` is a name.
    *
    * @throws QuorateError `PORT_IN_USE`, `UNAVAILABLE`, `INVALID_OPTIONS`
    */
   async listen(): Promise<void> {
-    if (!this.#owned) return
-    this.#listened = this.#listen()
-    await this.#listened
+    if (this.#owned) {
+      this.#listened = this.#listen()
+      await this.#listened
+    }
+    const refusal = this.#networkRefusal(this.address)
+    if (refusal === undefined) return
+    await this.close()
+    throw refusal
+  }
+
+  /** Returns the error if the port must not serve this local address. A Unix socket has none. */
+  #networkRefusal(address: string | undefined): QuorateError | undefined {
+    if (address === undefined || isLoopback(address)) return undefined
+    if (requiresCertificates(this.#owned ? this.#context.tls : this.#server)) return undefined
+    return this.#gate.refuseNetwork?.(address)
   }
 
   async #listen(): Promise<void> {
@@ -345,6 +367,14 @@ export class Listening {
   readonly #onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
     const path = (request.url ?? '/').split('?', 1)[0]
     if (path !== (this.#options.path ?? '/')) return this.#onOtherPath(request, stream)
+    // The caller's server may have started to listen after `listen` had checked its address.
+    const refusal = this.#networkRefusal(request.socket.localAddress)
+    if (refusal !== undefined) {
+      // The default logger prints only warnings with an `alarm`.
+      const { remoteAddress = '' } = request.socket
+      this.#context.onRejected(refusal.message, remoteAddress, { alarm: 'credentials' })
+      return this.#reject(request, stream, 401, undefined, refusalHeader(refusal))
+    }
     const fault = originFault(request, this.#gate)
     if (fault !== undefined) return this.#reject(request, stream, 403, fault)
     // Reject an upgrade request that has a body. For such a request, newer versions of Node pass a
@@ -354,8 +384,8 @@ export class Listening {
     if (counted === undefined) return this.#reject(request, stream, 503, undefined)
     const upgrade = (identity: string | undefined): void => {
       const user = identity ? (this.#gate.userOf?.(identity) ?? identity) : undefined
-      const refusal = this.#assign(counted, user)
-      if (refusal !== undefined) return this.#reject(request, stream, 503, refusal)
+      const full = this.#assign(counted, user)
+      if (full !== undefined) return this.#reject(request, stream, 503, full)
       this.#wss.handleUpgrade(request, stream, head, (ws) => {
         // An unhandled 'error' event would crash the process. Ignore errors here, because the
         // receiver of `onAccepted` adds its own listener to handle them.
@@ -371,11 +401,12 @@ export class Listening {
     stream.on('error', () => {})
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : 'authenticate failed'
-      const expiry = expiryHeader(error)
-      // Respond with 401 if `authenticate` threw because the credentials have expired. Any other
+      const header = refusalHeader(error)
+      const isFinal = header !== undefined && isQuorateError(error, 'UNAUTHORIZED')
+      // Respond with 401 if `authenticate` threw to tell the client why it is refused. Any other
       // error means that the credentials could not be checked, so respond with 503 to let the
       // client retry.
-      this.#reject(request, stream, expiry === undefined ? 503 : 401, printable(reason), expiry)
+      this.#reject(request, stream, isFinal ? 401 : 503, printable(reason), header)
     })
   }
 

@@ -4,6 +4,7 @@ import type { PeerCertificate, TlsOptions } from 'node:tls'
 import { checkId, QuorateError, type NodeId } from '@quorate/core'
 import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
 import { BACKOFF_MAX_MS, type BackoffOptions } from './backoff.ts'
+import { isInsecure } from './credentials.ts'
 import type { ListenOptions } from './listening.ts'
 import { positive } from './positive.ts'
 
@@ -29,7 +30,8 @@ export interface WebSocketsOptions {
   /**
    * Peer port, or the full listen options.
    *
-   * A port alone binds `127.0.0.1`. Set `host` to accept peers on other machines.
+   * A port alone binds `127.0.0.1`. To accept peers on other machines, set `host`, and `secret`
+   * or `tls`.
    *
    * @defaultValue No listener: the host only dials.
    */
@@ -61,6 +63,13 @@ export interface WebSocketsOptions {
    * @defaultValue No secret.
    */
   readonly secret?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined
+  /**
+   * Allows an address other than loopback without `secret` or `tls`. Any program that reaches the
+   * port can then act as a host. A `secret` or `tls` that is set still applies.
+   *
+   * @defaultValue `false`
+   */
+  readonly insecure?: boolean | undefined
   /** Exponential backoff with full jitter between connection attempts. */
   readonly backoff?: BackoffOptions | undefined
   /**
@@ -98,6 +107,7 @@ export interface ResolvedOptions {
   readonly peers: ReadonlyMap<NodeId, string>
   readonly tls: PeerTlsOptions | undefined
   readonly secret: WebSocketsOptions['secret']
+  readonly insecure: boolean
   readonly backoff: { readonly baseMs: number; readonly maxMs: number }
   readonly checkIntervalMs: number
   readonly handshakeTimeoutMs: number
@@ -111,6 +121,7 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
     'peers',
     'tls',
     'secret',
+    'insecure',
     'backoff',
     'checkIntervalMs',
     'handshakeTimeoutMs',
@@ -139,6 +150,7 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
     peers,
     tls: options.tls && copyTls(options.tls),
     secret: options.secret,
+    insecure: isInsecure(options.insecure, 'webSockets'),
     backoff: {
       baseMs: positive('backoff.baseMs', baseMs, 100),
       maxMs: positive('backoff.maxMs', maxMs, BACKOFF_MAX_MS),

@@ -1,20 +1,24 @@
-// Lets a listener tell a client that the client's credentials have expired. The listener adds a
-// header to its 401 response. Clients before release 0.4.0 ignore the header.
+// Lets a listener tell a client why it was refused: its credentials have expired, or the port has none
+// to check. The listener adds a header to its response, which older clients ignore.
 import type { IncomingMessage } from 'node:http'
 import { QuorateError, isQuorateError } from '@quorate/core'
+import { NO_CREDENTIALS } from './credentials.ts'
 import { printable } from './wire.ts'
 
-const HEADER = 'quorate-expired'
-const REASON = 'credential-expired'
+/** The header for each `details.reason` whose message a client may see. */
+const HEADERS: ReadonlyMap<unknown, string> = new Map([
+  ['credential-expired', 'quorate-expired'],
+  [NO_CREDENTIALS, 'quorate-no-credentials'],
+])
 
 /**
- * Takes an error that the listener's `authenticate` function has thrown. If the error says that the
- * credentials have expired, returns the HTTP header line to send. Returns `undefined` for any other
- * error, because the messages of other errors must not be revealed to the client.
+ * Returns the HTTP header line that gives a client the message of an error. Returns `undefined` for
+ * an error with any other reason, because its message must not be revealed to the client.
  */
-export function expiryHeader(error: unknown): string | undefined {
-  if (!isQuorateError(error, 'UNAUTHORIZED') || error.details['reason'] !== REASON) return undefined
-  return `${HEADER}: ${printable(error.message)}\r\n`
+export function refusalHeader(error: unknown): string | undefined {
+  if (!isQuorateError(error)) return undefined
+  const header = HEADERS.get(error.details['reason'])
+  return header && `${header}: ${printable(error.message)}\r\n`
 }
 
 /** Builds the client's error from an HTTP response that refused the WebSocket upgrade. */
@@ -24,10 +28,11 @@ export function refusalOf(
 ): QuorateError {
   const code = status === 401 || status === 403 ? 'UNAUTHORIZED' : 'UNAVAILABLE'
   const message = `${address} answered with status ${status}`
-  const expiry = headers[HEADER]
-  return typeof expiry === 'string'
-    ? new QuorateError(code, `${message}: ${printable(expiry)}`, {
-        details: { status, reason: REASON },
-      })
-    : new QuorateError(code, message, { details: { status } })
+  for (const [reason, header] of HEADERS) {
+    const cause = headers[header]
+    if (typeof cause !== 'string') continue
+    const details = { status, reason }
+    return new QuorateError(code, `${message}: ${printable(cause)}`, { details })
+  }
+  return new QuorateError(code, message, { details: { status } })
 }

@@ -52,7 +52,7 @@ test.skipIf(process.platform !== 'linux')(
   'connections from one client port to two addresses of a listener have separate handshake timeouts',
   async () => {
     const clock = new ManualClock(setImmediate)
-    const listener = webSocketListener({ port: 0, host: '0.0.0.0' })
+    const listener = webSocketListener({ port: 0, host: '0.0.0.0', insecure: true })
     await listener.start(context('a', { clock }), () => new Caller())
     const from = { port: listener.port!, localAddress: '127.0.0.1' }
     const [first, second] = [new Socket(), new Socket()]

@@ -107,6 +107,11 @@ export interface AccessContext {
 
 /** The access to one store on one host. */
 export class Access implements KvAccess {
+  /**
+   * Whether a quorum has answered this host since its start. It is `doubted` if the host has opened its stored replicas
+   * without one: it may have been removed, and the first user may have been created since.
+   */
+  membership: 'unknown' | 'doubted' | 'confirmed' = 'unknown'
   readonly #time: AccessTime
   readonly #audit: Audit
   readonly #listeners = new Set<() => void>()
@@ -225,6 +230,14 @@ export class Access implements KvAccess {
     needs: readonly KvNeed[],
   ): QuorateError | undefined {
     return this.check(caller, { operation, needs })
+  }
+
+  /** Returns the error for a client's read or watch that would need no quorum, while users may exist unnoticed. */
+  localReadRefusal(): QuorateError | undefined {
+    if (this.#isOn || this.membership !== 'doubted') return undefined
+    const message =
+      'no quorum has confirmed since its start that this host is still a member: use another host'
+    return new QuorateError('UNAVAILABLE', message)
   }
 
   /** Returns the error with which to refuse an operation, or `undefined` if it is allowed. */

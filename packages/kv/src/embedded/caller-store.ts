@@ -13,7 +13,7 @@ import type { KvAnswer, KvQuery } from '../machine/query.ts'
 import { kvAdmin } from '../placement/admin.ts'
 import { decodeAdmin, encodeAdmin, withUser } from '../protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'
-import type { ClusterRouter, DoneResult, Router } from '../routing/router.ts'
+import type { ClusterRouter, DoneResult, QueryOptions, Router } from '../routing/router.ts'
 import type { Access, KvCaller } from '../access/access.ts'
 import {
   demandOfAdmin,
@@ -127,13 +127,13 @@ class CheckedRouter implements Router {
   query<Type extends KvQuery['type']>(
     shard: ShardId,
     query: KvQuery & { readonly type: Type },
-    options: CallOptions,
+    options: QueryOptions,
     what: string,
   ): Promise<KvAnswer & { readonly type: Type }> {
     return this.checked(
       () => demandOfQuery(query),
       options,
-      (own) => this.#router.query<Type>(shard, query, own, what),
+      (own) => this.#router.query<Type>(shard, query, this.#confirmed(own), what),
     )
   }
 
@@ -143,7 +143,7 @@ class CheckedRouter implements Router {
     return this.checked(
       () => demandOfQuery(query),
       options,
-      (own) => this.#router.hostPages(query, isWhole, own),
+      (own) => this.#router.hostPages(query, isWhole, this.#confirmed(own)),
     )
   }
 
@@ -155,6 +155,8 @@ class CheckedRouter implements Router {
   async watch(
     ...[shard, after, prefix, options]: Parameters<Router['watch']>
   ): Promise<Uint8Array> {
+    const doubt = this.#access.localReadRefusal()
+    if (doubt !== undefined) throw doubt
     const page = await this.checked(
       () => demandOfWatch(prefix),
       options,
@@ -230,6 +232,12 @@ class CheckedRouter implements Router {
       forget()
       if (signal !== undefined) offAbort(signal, follow)
     }
+  }
+
+  /** Makes a read linearizable while this host may have been removed. */
+  #confirmed<Options extends QueryOptions>(options: Options): Options {
+    if (this.#access.localReadRefusal() === undefined) return options
+    return { ...options, consistency: 'linearizable' }
   }
 
   #check(demand: Demand): void {

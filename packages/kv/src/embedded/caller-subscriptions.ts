@@ -70,7 +70,7 @@ export class CallerSubscriptions {
   #refusal({ filter }: Subscriber): QuorateError | undefined {
     return this.#access.isOn
       ? this.#access.check(this.#caller, demandOfWatch(filter.prefix))
-      : undefined
+      : this.#access.localReadRefusal()
   }
 
   #end(subscription: Subscription, end: SubscriptionEnd): void {

@@ -11,7 +11,7 @@ import type { CommandRequest } from '../protocol/batch-reply.ts'
 import { decodeCommitRequest } from '../protocol/commit-request.ts'
 import type { CommitRequest } from '../protocol/commit-request.ts'
 import { decodeResult } from '../machine/result.ts'
-import { errorReply } from '../protocol/wire.ts'
+import { errorReply, isForAnyReplica } from '../protocol/wire.ts'
 import type { Forward, KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Store } from '../replica/store.ts'
 import type { SignIn } from './sign-in.ts'
@@ -51,6 +51,8 @@ export function handleFor(
       return respond(errorReply(store.routes.version, error))
     }
   }
+  const doubt = needsNoQuorum(request) ? access.localReadRefusal() : undefined
+  if (doubt !== undefined) return respond(errorReply(store.routes.version, doubt))
   if (!access.isOn) respond = checkedLater(store, caller, request, respond)
   // The first user comes while nothing is checked, and is noted too.
   if (!access.isOn && request.kind !== 'admin') return go(respond)
@@ -122,6 +124,12 @@ export function coordinateFor(
   const checkAndSend: Forward = (to, one, then) =>
     handleFor(store, signIn?.callerOf(one) ?? caller, to, one, then, undefined, send)
   coordinator.coordinate(commit, timeoutMs, checkAndSend, respond, onEnd)
+}
+
+/** Whether a replica could reveal keys for a request without hearing from another host. */
+function needsNoQuorum(request: KvRequest): boolean {
+  if (request.kind === 'query') return isForAnyReplica(request.level)
+  return request.kind === 'watch' || request.kind === 'stream'
 }
 
 /** Withholds what an unchecked request has read if the host has learnt of users since, and they do not allow it. */

@@ -47,6 +47,8 @@ export type KvUserChange<Prefix = string> =
       readonly password?: KvSecret | undefined
       /** Grants the `admin` permission for all keys. */
       readonly admin?: boolean | undefined
+      /** Fails with `CONFLICT` if the store has, or has ever had, a user. */
+      readonly ifFirst?: boolean | undefined
     }
   | { readonly type: 'remove'; readonly name: string }
   | { readonly type: 'password'; readonly name: string; readonly password: KvSecret }

@@ -15,6 +15,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly replicas: number
   readonly data: string
   readonly bind: string
+  readonly insecure?: boolean
   readonly hibernateAfter: number
   readonly log: LogLevel
   readonly diskTimeout?: number
@@ -46,6 +47,11 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly bootstrap?: boolean
   readonly bootstrapQuorum?: string
   readonly clientAuth?: ClientAuth
+  readonly adminPasswordFile?: string
+  /** From `QUORATE_ADMIN_PASSWORD`; `adminPasswordFile` takes precedence. */
+  readonly adminPassword?: string | undefined
+  /** From `QUORATE_SECRET`; `secretFile` takes precedence. */
+  readonly secret?: string | undefined
   readonly connectionsPerAddress?: number
   readonly lock?: boolean
   readonly quotaBytes?: number

@@ -4,11 +4,15 @@ import type { Command } from 'commander'
 import { QuorateError } from '@quorate/core'
 import { nearestName } from '@quorate/core/internal'
 import { problemText, readConfigFile } from './config-file.ts'
+import type { NodeOptions } from './host-options.ts'
 import type { Setting } from './settings.ts'
 import { checkText, REJOIN_HINT, settingsOf, valueFromVariable, variableOf } from './settings.ts'
 
 /** The variable that names the file. */
 const FILE_VARIABLE = 'QUORATE_CONFIG'
+/** The variables that hold a credential itself. They have no flag, because other programs can read arguments. */
+const SECRET_VARIABLE = 'QUORATE_SECRET'
+const PASSWORD_VARIABLE = 'QUORATE_ADMIN_PASSWORD'
 /** Shorter names resemble too many others. */
 const MISSPELT_LENGTH_MIN = 5
 
@@ -66,12 +70,29 @@ export function applySettings(
   }
 }
 
+/** The credentials in the environment. An empty variable is none. */
+export function credentialsOf(
+  environment: Environment,
+): Pick<NodeOptions, 'secret' | 'adminPassword'> {
+  const password = environment[PASSWORD_VARIABLE]
+  return {
+    // The lines of a secret file are trimmed too.
+    secret: environment[SECRET_VARIABLE]?.trim() || undefined,
+    adminPassword: password?.trim() ? password.replace(/\r?\n$/, '') : undefined,
+  }
+}
+
 /**
  * Refuses variables that are probably misspelt. Others are left alone: Kubernetes sets `QUORATE_…` for a
  * service of the name quorate.
  */
 function checkVariables(settings: readonly Setting[], environment: Environment): void {
-  const known = [FILE_VARIABLE, ...settings.map(({ variable }) => variable)]
+  const known = [
+    FILE_VARIABLE,
+    SECRET_VARIABLE,
+    PASSWORD_VARIABLE,
+    ...settings.map(({ variable }) => variable),
+  ]
   for (const given of Object.keys(environment)) {
     const [, name = ''] = /^QUORATE_(.+)$/.exec(given) ?? []
     if (name.length < MISSPELT_LENGTH_MIN || known.includes(given)) continue

@@ -2,7 +2,7 @@
 // with the option that is meant.
 import { checkBackupSchedule, checkZone } from '@quorate/cluster/internal'
 import { checkId, isId, QuorateError } from '@quorate/core'
-import { rejectUnknownOptions, requirePart, shownAddress } from '@quorate/core/internal'
+import { isLoopback, rejectUnknownOptions, requirePart, shownAddress } from '@quorate/core/internal'
 import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
 import { STORE_OPTIONS } from './options.ts'
@@ -60,7 +60,7 @@ export function checkStoreOptions(options: StoreOptions): void {
     )
   if (secret !== undefined && typeof secret !== 'string' && !(secret instanceof Uint8Array))
     throw invalid(`secret must be a string or bytes, got ${typeof secret}`)
-  for (const name of ['rejoin', 'logUnhandledRejections'] as const) {
+  for (const name of ['rejoin', 'insecure', 'logUnhandledRejections'] as const) {
     if (options[name] !== undefined && typeof options[name] !== 'boolean')
       throw invalid(`${name} must be true or false, got ${shown(options[name])}`)
   }
@@ -132,7 +132,12 @@ function checkPeers(options: StoreOptions): void {
     if (other !== undefined) throw invalid(`peers has the same address for ${other} and ${name}`)
     hosts.set(host, name)
   }
-  idOf(options)
+  const own = endpointOf(peers[idOf(options)] ?? '')?.host ?? 'localhost'
+  const isUnprotected = transport !== undefined && transport.supports?.authenticated !== true
+  if (tls !== undefined && isUnprotected && !isLoopback(own) && options.insecure !== true)
+    throw invalid(
+      `tls does not protect the given transport on ${own}: set tls on the transport too, or pass insecure: true`,
+    )
   const isToken = typeof joinToken === 'string' && /^\s*\S+\s*$/.test(joinToken)
   if (joinToken !== undefined && !isToken)
     throw invalid('joinToken must be an admin token, as quorate token create prints it')

@@ -8,7 +8,7 @@ import { STORES_PATH } from '../client/addresses.ts'
 import { urlHost } from '../net/address.ts'
 import { listen } from '../net/ports.ts'
 import { refuseOtherUpgrades } from '../net/upgrade-paths.ts'
-import { accessRule, clientTls } from '../server/auth/access.ts'
+import { accessRule, clientTls, loopbackUntilUsers } from '../server/auth/access.ts'
 import { connectionUsers } from '../server/auth/connections.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
 import { STREAM_URL } from '../server/http/event-stream.ts'
@@ -18,6 +18,7 @@ import { serveCustomStores } from '../server/stores/serve-stores.ts'
 import { TOPICS_PATH } from '../server/topics/names.ts'
 import { serveTopics } from '../server/topics/serve-topics.ts'
 import { clientEndpoint } from './endpoint.ts'
+import { networkRefusal } from './first-admin.ts'
 import { hostHttp } from './http-server.ts'
 import type { HostParts } from './host-parts.ts'
 import type { StartOptions } from './start-options.ts'
@@ -62,7 +63,9 @@ export async function openClientPort(
   if (port === undefined) return undefined
 
   const { tls } = credentials.current
-  const access = accessRule(tls, clientAuth)
+  const refusal = networkRefusal(options)
+  const access =
+    refusal === undefined ? accessRule(tls, clientAuth) : loopbackUntilUsers(kv.access, refusal)
   const guards = { signIn, access, tls: tls && clientTls(tls, clientAuth) }
   const full =
     measured && hostHttp(parts, { ...guards, measured, names, storage: chosenStorage(options) })
@@ -89,7 +92,7 @@ export async function openClientPort(
   const bound = await listen(http, port, bind, remedy)
   const address = `${tls ? 'wss' : 'ws'}://${urlHost(name)}:${bound}${clientPath ?? ''}`
 
-  const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)
+  const users = connectionUsers(signIn, access)
   const { authenticate, authenticateForStatus, userOf, callerOf } = users
   const clients = { server: http, authenticate, userOf, connectionsPerAddressMax }
   const listener = webSocketListener({ ...clients, path, authenticate: authenticateForStatus })

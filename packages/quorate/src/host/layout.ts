@@ -25,6 +25,7 @@ import { CommandEnd, exitOf } from '../process/exit-codes.ts'
 import type { Certificates } from '../tls/credentials.ts'
 import { idOf, invalid } from './checks.ts'
 import { clientEndpoint } from './endpoint.ts'
+import { adminAuthorization } from './first-admin.ts'
 import type { StartOptions } from './start-options.ts'
 import { isUsed, needsPairing } from './storage-pairing.ts'
 import { checkSwap, isSwapping } from './storage-swap.ts'
@@ -236,7 +237,10 @@ async function askAsProgram(
     if (clients.port !== undefined)
       await checkPort(clients.port, clients.bind, `${remedy} for clients`)
   }
-  const authorization = joinToken === undefined ? undefined : `Bearer ${joinToken.trim()}`
+  const authorization =
+    joinToken === undefined
+      ? adminAuthorization(options.adminPassword)
+      : `Bearer ${joinToken.trim()}`
   try {
     return await askToJoin([addresses].flat(), request, { ...tls, authorization })
   } catch (cause) {

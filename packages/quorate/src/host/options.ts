@@ -86,6 +86,7 @@ export interface StoreRedisOptions {
  *   },
  *   secret,
  *   clients: 7401,
+ *   adminPassword: process.env.ADMIN_PASSWORD,
  * })
  * ```
  */
@@ -140,13 +141,12 @@ export interface StoreOptions {
    * outlive the process.
    */
   readonly join?: string | readonly string[] | undefined
-  /** Admin token for `join`, required at the first start if the store has users. */
+  /** Admin token for `join`, required at the first start if the store has users and `adminPassword` is not set. */
   readonly joinToken?: string | undefined
   /**
    * Shared secret for peer authentication, at least 16 bytes.
    *
-   * Without a secret, any process that can reach the peer port and knows the host names can act as
-   * a host.
+   * A peer port on an address other than loopback needs a secret, `tls` or `insecure`.
    */
   readonly secret?: string | Uint8Array | undefined
   /**
@@ -166,6 +166,24 @@ export interface StoreOptions {
    */
   readonly tls?: StoreTlsOptions | undefined
   /**
+   * Password of the first administrator, `root`, at least 8 characters.
+   *
+   * The user is created only if the cluster has never had users, and every client must then sign in.
+   * A host that joins without a `joinToken` signs in with this password.
+   *
+   * @defaultValue No user is created.
+   */
+  readonly adminPassword?: string | undefined
+  /**
+   * Lets the peer port and the client port serve a network without credentials.
+   *
+   * Any program that reaches a port can then read and change all data. A secret, certificates and
+   * users still apply if they exist.
+   *
+   * @defaultValue `false`
+   */
+  readonly insecure?: boolean | undefined
+  /**
    * Listen address of all ports, such as `0.0.0.0` in a container.
    *
    * @defaultValue this host's address in `peers`, or `127.0.0.1`
@@ -182,6 +200,8 @@ export interface StoreOptions {
    *
    * A port serves keys, topics, custom stores and hosts that `join`. A listener, such as
    * `webSocketListener({ port, origins })`, serves only keys.
+   *
+   * On an address other than loopback, a port needs users, client certificates or `insecure`.
    *
    * @defaultValue none; 7401 with `http`
    */
@@ -411,6 +431,8 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   secret: true,
   secretFile: true,
   tls: true,
+  adminPassword: true,
+  insecure: true,
   bind: true,
   advertise: true,
   clients: true,

@@ -2,7 +2,8 @@
 // unless only programs on this machine can connect.
 import type { TlsOptions } from 'node:tls'
 import type { Closeable } from '@quorate/core'
-import { isLoopback, isWildcard, urlHost } from '../net/address.ts'
+import { isLoopback } from '@quorate/core/internal'
+import { isWildcard, urlHost } from '../net/address.ts'
 import { onDemand } from '../process/on-demand.ts'
 import { clientTls } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'

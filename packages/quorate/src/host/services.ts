@@ -1,7 +1,6 @@
 // Everything that runs on top of a host's stores, for `openStore` and `quorate serve` alike: ports, metrics and the
 // renewal of certificates. A further listener or background service belongs in `start`.
 import type { Metrics } from '@quorate/core'
-import { isLoopback } from '../net/address.ts'
 import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { SignIn, recoveryFileOf } from '../server/auth/sign-in.ts'
 import { certificateGauges, watchCertificates } from '../server/monitor/expiry.ts'
@@ -12,12 +11,11 @@ import type { ClientPort } from './client-port.ts'
 import { openClientPort } from './client-port.ts'
 import type { EndUserPort } from './end-user-port.ts'
 import { planEndUsers } from './end-user-port.ts'
-import { clientEndpoint } from './endpoint.ts'
+import { planFirstAdmin } from './first-admin.ts'
 import type { RedisPort } from './redis-port.ts'
 import { planRedis } from './redis-port.ts'
 import type { HostParts } from './host-parts.ts'
 import type { StartOptions } from './start-options.ts'
-import { PROGRAM_WORDING } from './wording.ts'
 
 /** The running services. They close with the host. */
 export interface Services {
@@ -41,6 +39,7 @@ export function planServices(options: StartOptions): ServicePlan {
   const { data, signInTtlMs: ttlMs } = options
   const openRedis = planRedis(options)
   const openEndUsers = planEndUsers(options)
+  const addFirstAdmin = planFirstAdmin(options)
   const measured = options.http ? hostMetrics() : undefined
   const own = options.host?.metrics
   return {
@@ -63,6 +62,7 @@ export function planServices(options: StartOptions): ServicePlan {
 
       const recoveryFile = data === undefined ? undefined : recoveryFileOf(data, id)
       const signIn = new SignIn({ access: kv.access, cluster, recoveryFile, ttlMs })
+      addFirstAdmin?.(parts)
       const clients = await openClientPort(parts, options, signIn, measured)
       const redis = await openRedis?.(parts, signIn)
       const endUsers = await openEndUsers?.(parts)
@@ -82,17 +82,8 @@ export function planServices(options: StartOptions): ServicePlan {
 
 function warnOfRisks({ host, kv, credentials }: HostParts, options: StartOptions): void {
   const { logger } = host
-  const { peers, transport, wording = PROGRAM_WORDING } = options
+  const { peers, transport } = options
   const { tls, secret = options.secret } = credentials.current
-  const { port, bind, clientAuth } = clientEndpoint(options)
-  if (port !== undefined && !isLoopback(bind) && (tls === undefined || clientAuth === 'none'))
-    logger.warn(
-      { bind },
-      `any program that reaches this host can read and change its store: set ${wording.tls}, or bind to 127.0.0.1`,
-    )
-  // The default logger prints only warnings with an `alarm`.
-  if (tls !== undefined && transport !== undefined && transport.supports?.authenticated !== true)
-    logger.warn({ alarm: 'tls' }, 'tls does not protect the given transport: set tls on it too')
   if (peers === undefined || transport !== undefined) return
   const problems = tls === undefined ? [] : certificateProblems(tls, host)
   if (problems.length > 0)

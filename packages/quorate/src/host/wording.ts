@@ -7,8 +7,8 @@ export interface Wording {
   option(name: string, value?: string | number | boolean): string
   /** The codes for options that contradict the stored data, if not `INVALID_OPTIONS`. */
   readonly mismatchCodes: Readonly<Partial<Record<string, ErrorCode>>>
-  /** The options that enable TLS. */
-  readonly tls: string
+  /** The option for the first administrator's password. */
+  readonly adminPassword: string
   /** The option that disables the bootstrap. */
   readonly noBootstrap: string
   /** The option for the Redis password. */
@@ -23,7 +23,7 @@ export interface Wording {
 export const PROGRAM_WORDING: Wording = {
   option: (name, value) => (value === undefined ? name : `${name}: ${value}`),
   mismatchCodes: {},
-  tls: 'tls',
+  adminPassword: 'adminPassword',
   noBootstrap: 'kv: { bootstrap: false } in openStore',
   redisPassword: 'redis.password',
   endUserStores: 'endUsers.stores',
@@ -38,7 +38,7 @@ export const FLAG_WORDING: Wording = {
     return value === undefined || value === true ? flag : `${flag} ${value}`
   },
   mismatchCodes: { cluster: 'CLUSTER_MISMATCH', consensus: 'STORAGE_ALGORITHM_MISMATCH' },
-  tls: 'tls-cert, tls-key and tls-ca',
+  adminPassword: '--admin-password-file',
   noBootstrap: '--no-bootstrap',
   redisPassword: 'redis-password-file',
   endUserStores: '--end-users-stores',

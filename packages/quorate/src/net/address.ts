@@ -2,16 +2,13 @@
 // one, and an IPv6 address needs brackets.
 import { shownAddress } from '@quorate/core/internal'
 
+export { isLoopback } from '@quorate/core/internal'
+
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
 
 /** Whether a host that is bound to it accepts connections at every address of its machine. */
 export function isWildcard(bind: string): boolean {
   return Object.hasOwn(WILDCARDS, bind)
-}
-
-/** Whether only programs of this machine reach what is bound to it. */
-export function isLoopback(bind: string): boolean {
-  return bind === 'localhost' || bind === '::1' || bind.startsWith('127.')
 }
 
 /** The host part of a URL for what is bound to an address: this machine's own where it is bound to all. */

@@ -14,7 +14,7 @@ import { applySettings, resolveSettings } from '../../src/config/resolve.ts'
 import { configSchema } from '../../src/config/schema.ts'
 import { settingsOf } from '../../src/config/settings.ts'
 
-const settings = settingsOf(withServe(new Command('serve')))
+const settings = settingsOf(withServe(new Command('serve'))).filter(({ option }) => !option.hidden)
 let directory: string
 
 beforeAll(async () => {
@@ -147,7 +147,7 @@ describe('a file', () => {
 
   it.each<[string, number | undefined, RegExp]>([
     ['id: a\nclient-prot: 1', 2, /"client-prot" is unknown; did you mean "client-port"\?/],
-    ['xyzzy: 1', 1, /"xyzzy" is unknown; possible names are advertise, bind/],
+    ['xyzzy: 1', 1, /"xyzzy" is unknown; possible names are admin-password-file, advertise/],
     ['shards: many', 1, /must be an integer from 1 to 4096/],
     ['shards: "4 or so"', 1, /must be an integer/],
     ['# ports\nclient-port=1', 2, /as in "client-port: 7401"/],
@@ -236,6 +236,11 @@ describe('a host that is served', () => {
   ])('is not %j', (more, message) => {
     expect(() => servedHost({ ...options, ...more })).toThrow(message)
   })
+})
+
+it('a file may still set bootstrap-quorum', async () => {
+  const all = settingsOf(withServe(new Command('serve')))
+  expect((await parseConfig('bootstrap-quorum: all', '/x.yaml', all)).problems).toEqual([])
 })
 
 it('the reference page has every setting, its variable and its default', async () => {

@@ -2,12 +2,12 @@
 // does. Every host serves every key, so slots only say how clients share the hosts.
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
+import { isLoopback } from '@quorate/core/internal'
 import type { AdapterKv, EmbeddedKv } from '@quorate/kv'
 import { hasSlotShards, slotsByShare, slotsOfLeaders } from './slot-ranges.ts'
 import type { SlotRange } from './slot-ranges.ts'
 
 const SERVICE = 'redis'
-const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/
 const WILDCARD = /^(0\.0\.0\.0|::)$/
 
 /** Where a server is reached. */
@@ -24,11 +24,6 @@ export interface SlotHost extends Endpoint {
   readonly ranges: readonly SlotRange[]
   /** Whether it is the host that answers. */
   readonly isOwn: boolean
-}
-
-/** Whether only programs of the same machine reach an address. */
-export function isLoopback(host: string): boolean {
-  return LOOPBACK.test(host)
 }
 
 /** The name of a host for clients. */

@@ -190,7 +190,7 @@ describe('the demo', () => {
     'bound to %s prints addresses that work',
     { tags: 'soak' },
     async (bind, host) => {
-      const demo = await startDemo('--bind', bind as string)
+      const demo = await startDemo('--bind', bind as string, '--insecure')
       await demo.until(
         new RegExp(`dashboard +http://${host?.replaceAll(/[[\]]/g, '\\$&')}:${port + 99}`),
       )

@@ -11,6 +11,8 @@ import type { Store } from '../../replica/store.ts'
 import { SHARD_NUMBERS_MAX } from '../map/range-changes.ts'
 
 const ASK_TIMEOUT_MS = 3_000
+/** So many shards are asked at a time whether this host is still a member. */
+const WITNESSES_MAX = 16
 
 /** What a host works with while it has no confirmed map. */
 export interface FallbackRoutesContext {
@@ -47,6 +49,7 @@ export class FallbackRoutes {
     try {
       await this.#context.inTurn(() => this.#openStored())
       await Promise.all(hosts.map((host) => this.#askRoutes(host)))
+      this.#confirmMembership()
       await this.#findAbsorbed()
     } finally {
       this.#isLooking = false
@@ -58,6 +61,8 @@ export class FallbackRoutes {
     if (isOver()) return
     // A repair may have dropped the record that clients have to be checked.
     const stored = store.host.mayLackGroups === true ? [] : storedShards(store)
+    if (stored.length > 0 && store.access.membership === 'unknown')
+      store.access.membership = 'doubted'
     // A replica needs a route. One without members would mean that its shard is no more.
     const unknown = { epoch: 0, leader: undefined, members: [store.host.id] }
     const count = stored.reduce((most, shard) => Math.max(most, shard + 1), 0)
@@ -77,6 +82,22 @@ export class FallbackRoutes {
       if (ownRoute(store, shard)?.members.some((id) => !this.#hosts.has(id))) this.#mergeOwn()
     }
     this.#mergeOwn()
+  }
+
+  /** A leader answers only members, and only those that check their clients if the store has users. */
+  #confirmMembership(): void {
+    const { store } = this.#context
+    if (store.access.localReadRefusal() === undefined) return
+    const isLed = (shard: ShardId): number => Number(ownRoute(store, shard)?.leader !== undefined)
+    const shards = storedShards(store).toSorted((a, b) => isLed(b) - isLed(a))
+    const options = { timeoutMs: ASK_TIMEOUT_MS }
+    for (const shard of shards.slice(0, WITNESSES_MAX)) {
+      store.router.query(shard, { type: 'info' }, options, 'the membership of this host').then(
+        () => (store.access.membership = 'confirmed'),
+        // The next look asks again.
+        () => {},
+      )
+    }
   }
 
   async #askRoutes(host: NodeId): Promise<void> {

@@ -142,6 +142,7 @@ export class UserKeeper {
     const { placement, store } = this.#context
     const { access } = store
     this.#confirmedMs = Math.max(this.#confirmedMs, atMs)
+    access.membership = 'confirmed'
     if (users !== undefined) access.confirm(users, atMs)
     // After a restart the record may be all that there is: of a first user that never came.
     else if (access.version === 0 && placement().users === undefined) {
@@ -376,6 +377,9 @@ export class UserKeeper {
       // A restore is idempotent without a key.
       const operation = request.op === 'user-change' ? request.operation : `restore-${base}`
       if (orders.includes(operation)) return base
+      const change = request.op === 'user-change' ? request.change : undefined
+      if (change?.type === 'add' && change.ifFirst === true && base > 0)
+        throw new QuorateError('CONFLICT', `${change.name} would not be the store's first user`)
       const records: UserRecords =
         request.op === 'user-change'
           ? changeUsers(new Map(users), request.change, this.#context.store.timeMs())

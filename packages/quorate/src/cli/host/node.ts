@@ -56,6 +56,10 @@ export function withCluster(command: Command): Command {
     .option('--data <directory>', 'the data directory', DEFAULT_DATA)
     .option('--bind <address>', 'the listen address', '127.0.0.1')
     .option(
+      '--insecure',
+      'serve an address other than loopback without a secret, certificates or users',
+    )
+    .option(
       '--hibernate-after <ms>',
       'stop the heartbeats of a shard after this long without a request; 0: never',
       integer(0, 86_400_000),
@@ -162,7 +166,14 @@ export function withHost(command: Command): Command {
       '--secret-file <file>',
       'the shared secret for peer authentication; during rotation one per line, the preferred secret first',
     )
-    .option('--token-file <file>', 'an admin token for --join, if the cluster has users')
+    .option(
+      '--admin-password-file <file>',
+      'the password of the first administrator, root; it is created only if the cluster has never had users',
+    )
+    .option(
+      '--token-file <file>',
+      'an admin token for --join, if the cluster has users (default: sign in as root)',
+    )
     .option(
       '--connections-per-address <count>',
       'maximum client connections from one IP address; raise it behind a proxy',

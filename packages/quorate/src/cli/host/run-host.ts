@@ -1,7 +1,7 @@
 // Runs a host from flags: chooses its parts by name, and starts it as `openStore` does.
 import { join } from 'node:path'
 import type { AbortOptions, Logger } from '@quorate/core'
-import { defined } from '@quorate/core'
+import { QuorateError, defined, isQuorateError } from '@quorate/core'
 import { warnOfWildcard } from '@quorate/core/internal'
 import type { HostedKv } from '@quorate/kv'
 import type { NodeOptions } from '../../config/host-options.ts'
@@ -56,7 +56,9 @@ export async function runHost(
       'the data is not locked, as "lock" is false: if a second process uses it, such as another container, acknowledged writes are lost',
     )
   warnOfWildcard(logger, '--advertise', flags.advertise)
-  const started = await startHost(options)
+  const started = await startHost(options).catch((error: unknown) => {
+    throw withFlagNames(error)
+  })
   const { kv, failure } = started
   const store = storeOf(started, options)
   const clientAddress = defined(store.clientAddress, 'the command has a client port')
@@ -64,6 +66,14 @@ export async function runHost(
   const origin = options.tls ? `https://${urlHost(advertise)}` : `http://${urlHost(bind)}`
   const dashboard = `${origin}:${started.clients?.port}`
   return { ...store, kv, clientAddress, dashboard, failed: store.failed.then(() => failure.cause) }
+}
+
+/** The transport's refusal of an open peer port names the options of programs. */
+function withFlagNames(error: unknown): unknown {
+  if (!isQuorateError(error) || error.details['reason'] !== 'no-credentials') return error
+  const { code, details } = error
+  const message = `the peer port on ${String(details['address'])} needs credentials: set --secret-file or --tls-cert on all hosts, or --insecure (QUORATE_INSECURE=true) on a private network and to upgrade a cluster that has neither`
+  return new QuorateError(code, message, { details })
 }
 
 /** A wrong name is reported here, before a file is created or the cluster is asked. */

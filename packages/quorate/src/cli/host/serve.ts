@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { checkId, QuorateError } from '@quorate/core'
 import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
-import { resolveSettings } from '../../config/resolve.ts'
+import { credentialsOf, resolveSettings } from '../../config/resolve.ts'
 import { boundTo } from '../../net/address.ts'
 import { integer } from '../options/options.ts'
 import { checkEndUserFlags } from './end-user-flags.ts'
@@ -37,6 +37,7 @@ export function addServe(program: Command): void {
     `
 Each option is also a variable and a line of the file: --client-port is QUORATE_CLIENT_PORT and client-port.
 A flag overrides a variable, and a variable overrides the file. QUORATE_CONFIG names the file too.
+QUORATE_SECRET and QUORATE_ADMIN_PASSWORD can stand in for --secret-file and --admin-password-file.
 "quorate config check FILE" checks one, and "quorate config schema" prints its schema for editors.
 
 Without --peers and --join it is a store on one host, which others can join. With both, a host that --peers
@@ -44,7 +45,10 @@ does not name joins the cluster of the others.`,
   )
   command.action(async ({ config }: ServeOptions) => {
     await resolveSettings(command, config, process.env)
-    await runNode(command, servedHost(command.opts<NodeOptions>()))
+    await runNode(command, {
+      ...servedHost(command.opts<NodeOptions>()),
+      ...credentialsOf(process.env),
+    })
   })
 }
 

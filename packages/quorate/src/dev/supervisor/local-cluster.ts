@@ -309,5 +309,6 @@ export function argumentsOf(
     'node',
     ...Object.entries(given).flatMap(([name, value]) => [`--${name}`, String(value)]),
     ...(options.leaderBalance ? [] : ['--no-leader-balance']),
+    ...(options.insecure === true ? ['--insecure'] : []),
   ]
 }

@@ -5,10 +5,11 @@ import type { IncomingMessage } from 'node:http'
 import type { TlsOptions, TLSSocket } from 'node:tls'
 import type { Logger } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
+import { isLoopback } from '@quorate/core/internal'
 import { rangeNeed } from '@quorate/kv'
 import type { KvAccess, KvCaller } from '@quorate/kv'
 import type { Certificates } from '../../tls/credentials.ts'
-import { isCrossOrigin } from './page-credentials.ts'
+import { isCrossOrigin, presentedAuthorization } from './page-credentials.ts'
 
 /** What clients have to show. */
 export type ClientAuth = 'certificate' | 'none'
@@ -17,9 +18,11 @@ export type ClientAuth = 'certificate' | 'none'
 export interface Access {
   /** Who makes a request: the name in its certificate, or `''` where none is needed; `undefined`: refused. */
   callerOf(request: IncomingMessage): string | undefined
+  /** The error for a request from the network that neither users nor certificates would authenticate. */
+  networkRefusal?(request: IncomingMessage): QuorateError | undefined
 }
 
-/** The rule for a host with these certificates. Without any, whatever reaches its port is accepted. */
+/** The rule for a host with these certificates. Without any, see {@link loopbackUntilUsers}. */
 export function accessRule(tls: Certificates | undefined, clients: ClientAuth): Access {
   if (tls === undefined || clients === 'none') return { callerOf: () => '' }
   return {
@@ -30,6 +33,19 @@ export function accessRule(tls: Certificates | undefined, clients: ClientAuth): 
       if (secure.authorized !== true) return undefined
       const { CN = '' } = secure.getPeerCertificate?.().subject ?? {}
       return String(CN)
+    },
+  }
+}
+
+/** The rule for a host without client certificates: while it knows no users, it refuses the network with `message`. */
+export function loopbackUntilUsers(users: Pick<KvAccess, 'isOn'>, message: string): Access {
+  return {
+    callerOf: () => '',
+    networkRefusal(request) {
+      if (users.isOn || isLoopback(request.socket.localAddress ?? '')) return undefined
+      // A host on an empty disk may yet learn of users, so a client with credentials should retry.
+      const code = presentedAuthorization(request) === undefined ? 'UNAUTHORIZED' : 'UNAVAILABLE'
+      return new QuorateError(code, message, { details: { reason: 'no-credentials' } })
     },
   }
 }

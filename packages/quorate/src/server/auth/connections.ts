@@ -2,6 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Connection } from '@quorate/core'
 import type { KvCaller } from '@quorate/kv'
+import type { Access } from './access.ts'
 import type { SignIn } from './sign-in.ts'
 
 /** What a listener and the server behind it need to know users by. */
@@ -16,15 +17,17 @@ export interface ConnectionUsers {
   callerOf(connection: Connection): KvCaller | undefined
 }
 
-/** Signs users in; `isAccepted` says which clients may connect at all. */
+/** Signs users in; `access` says which clients may connect at all. */
 export function connectionUsers(
   signIn: SignIn,
-  isAccepted: (request: IncomingMessage) => boolean = () => true,
+  access: Access = { callerOf: () => '' },
 ): ConnectionUsers {
   const by =
     (method: 'callerOf' | 'monitorOf'): ConnectionUsers['authenticate'] =>
     async (request) => {
-      if (!isAccepted(request)) {
+      const refusal = access.networkRefusal?.(request)
+      if (refusal !== undefined) throw refusal
+      if (access.callerOf(request) === undefined) {
         signIn.rejectExpiredCertificate(request)
         return undefined
       }

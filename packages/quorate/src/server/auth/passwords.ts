@@ -25,17 +25,23 @@ const WAITING_PER_ADDRESS_MAX = 8
 export const PASSWORD_BYTES_MAX = 1_024
 const PASSWORD_CHARACTERS_MIN = 8
 
+/** What a new password must have. */
+export const PASSWORD_RULE: string = `at least ${PASSWORD_CHARACTERS_MIN} characters and at most ${PASSWORD_BYTES_MAX} bytes`
+
+/** Whether a value meets {@link PASSWORD_RULE}. */
+export function isValidPassword(value: unknown): boolean {
+  if (typeof value !== 'string') return false
+  return value.length >= PASSWORD_CHARACTERS_MIN && Buffer.byteLength(value) <= PASSWORD_BYTES_MAX
+}
+
 /**
  * Makes what is stored of a password.
  *
  * @throws QuorateError `INVALID_ARGUMENT` for one that is too short or too long
  */
 export async function hashPassword(password: string): Promise<KvSecret> {
-  const bytes = Buffer.byteLength(password)
-  if (password.length < PASSWORD_CHARACTERS_MIN || bytes > PASSWORD_BYTES_MAX) {
-    const message = `a password must have at least ${PASSWORD_CHARACTERS_MIN} characters and at most ${PASSWORD_BYTES_MAX} bytes`
-    throw new QuorateError('INVALID_ARGUMENT', message)
-  }
+  if (!isValidPassword(password))
+    throw new QuorateError('INVALID_ARGUMENT', `a password must have ${PASSWORD_RULE}`)
   const salt = randomBytes(SALT_BYTES)
   const options = { N: 2 ** COST_LOG2, r: BLOCK_SIZE, p: ROUNDS }
   const hash = await derive(password, salt, options)

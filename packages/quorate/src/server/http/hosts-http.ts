@@ -42,6 +42,8 @@ export function createJoinHttp(context: JoinContext): Server | SecureServer {
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> => {
+    const refusal = access.networkRefusal?.(request)
+    if (refusal !== undefined) throw refusal
     if (access.callerOf(request) === undefined) {
       signIn.rejectExpiredCertificate(request)
       throw refused()

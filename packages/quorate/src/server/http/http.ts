@@ -147,10 +147,13 @@ class HttpSide {
     const { access, directory, monitor, names, signIn, view } = this.#context
     const reads = request.method === 'GET' || request.method === 'HEAD'
     // Probes have no certificates, and learn nothing that was stored.
-    const isOpen = (): boolean => !signIn.isNeeded && access.callerOf(request) !== undefined
+    const refusal = access.networkRefusal?.(request)
+    const isOpen = (): boolean =>
+      refusal === undefined && !signIn.isNeeded && access.callerOf(request) !== undefined
     const probe = reads ? this.#probes.respond(request.url ?? '/', isOpen) : undefined
     if (probe !== undefined)
       return send(response, probe.status, probe.type, Buffer.from(probe.body))
+    if (refusal !== undefined) throw refusal
     if (access.callerOf(request) === undefined) {
       signIn.rejectExpiredCertificate(request)
       throw refused()

@@ -14,7 +14,7 @@ import { parseAllDocuments } from 'yaml'
 import { translateFlags } from '../../../src/cli/host/translate-flags.ts'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
-import { resolveSettings } from '../../../src/config/resolve.ts'
+import { credentialsOf, resolveSettings } from '../../../src/config/resolve.ts'
 import type { Layout } from '../../../src/host/layout.ts'
 import { layoutOf } from '../../../src/host/layout.ts'
 import { exitCodes } from '../../../src/process/exit-codes.ts'
@@ -29,6 +29,7 @@ interface Service {
 }
 
 const DEPLOY = new URL('../../../../../deploy/', import.meta.url)
+const PASSWORD = 'password-of-root'
 const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
 const compose = spawnSync('docker-compose', ['version', '--short'], { encoding: 'utf8' })
 // Debian 12 has version 1, which cannot print its configuration as JSON.
@@ -50,15 +51,24 @@ async function founded(environment: Record<string, string>): Promise<HostSetting
   const command = withServe(new Command('serve')).exitOverride()
   command.parse([], { from: 'user' })
   await resolveSettings(command, undefined, environment)
-  const flags = servedHost({ ...command.opts<NodeOptions>(), data: directory })
+  const flags = servedHost({
+    ...command.opts<NodeOptions>(),
+    ...credentialsOf(environment),
+    data: directory,
+  })
   const options = await translateFlags(flags, () => true)
   // The names in these files are not dialed.
-  return { ...flags, ...(await layoutOf({ ...options, askToJoin: undefined })) }
+  return {
+    ...flags,
+    adminPassword: options.adminPassword,
+    ...(await layoutOf({ ...options, askToJoin: undefined })),
+  }
 }
 
-/** Checks that hosts make one cluster, in which each is reached where the others look for it. */
+/** Checks that hosts make one secured cluster, in which each is reached where the others look for it. */
 function expectOneCluster(hosts: readonly HostSettings[]): void {
-  expect(hosts.map(({ bootstrapQuorum }) => bootstrapQuorum)).toEqual(['all', 'all', 'all'])
+  expect(hosts.map(({ adminPassword }) => adminPassword)).toEqual([PASSWORD, PASSWORD, PASSWORD])
+  expect(hosts.filter(({ secret, secretFile }) => secret ?? secretFile)).toHaveLength(3)
   for (const { id, plan, hosts: known, peerPort, advertise, bind } of hosts) {
     expect(plan).toEqual(hosts[0]?.plan)
     expect(plan.members).toEqual(hosts.map((host) => host.id))
@@ -77,9 +87,14 @@ it('the image has the package that `npm run pack` writes', async () => {
 describe.skipIf(!hasCompose && !required)('Compose (needs docker-compose 2 or later)', () => {
   let services: readonly Service[]
 
-  beforeAll(async () => {
+  function configure(secret: string): Promise<{ stdout: string }> {
     const args = ['--file', 'docker/compose.yaml', 'config', '--format', 'json']
-    const { stdout } = await promisify(execFile)('docker-compose', args, { cwd: DEPLOY })
+    const env = { ...process.env, QUORATE_SECRET: secret, QUORATE_ADMIN_PASSWORD: PASSWORD }
+    return promisify(execFile)('docker-compose', args, { cwd: DEPLOY, env })
+  }
+
+  beforeAll(async () => {
+    const { stdout } = await configure('a-secret-of-16-bytes')
     services = Object.values((JSON.parse(stdout) as { services: Record<string, Service> }).services)
   })
 
@@ -87,6 +102,10 @@ describe.skipIf(!hasCompose && !required)('Compose (needs docker-compose 2 or la
     expect(services.map(({ volumes }) => volumes)).toMatchObject(
       ['data-a', 'data-b', 'data-c'].map((source) => [{ type: 'volume', source, target: '/data' }]),
     )
+  })
+
+  it('refuses an empty secret', async () => {
+    await expect(configure('')).rejects.toThrow('QUORATE_SECRET')
   })
 
   it('runs one cluster', async () => {
@@ -124,7 +143,8 @@ it('the manifest for Kubernetes runs one cluster, and further pods join it', asy
   )
   const settings = documents.find(({ kind }) => kind === 'ConfigMap')?.data['quorate.yaml'] ?? ''
   const file = join(directory, 'quorate.yaml')
-  await writeFile(file, settings)
+  await writeFile(file, settings.replaceAll('/etc/quorate-secrets/', ''))
+  await writeFile(join(directory, 'admin-password'), PASSWORD)
   const set = documents.find(({ kind }) => kind === 'StatefulSet')?.spec as {
     replicas: number
     template: { spec: { containers: [{ env: { name: string; value?: string }[] }] } }

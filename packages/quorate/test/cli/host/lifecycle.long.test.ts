@@ -16,10 +16,12 @@ import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
 import { withTopics } from '../../../src/cli/topics/connect-topics.ts'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { resolveSettings } from '../../../src/config/resolve.ts'
+import { adminAuthorization } from '../../../src/host/first-admin.ts'
 import { tellOfLeaving } from '../../../src/membership/join.ts'
 
 const MANIFEST = new URL('../../../../../deploy/kubernetes/quorate.yaml', import.meta.url)
 const PATIENCE = { timeout: 120_000, interval: 200 }
+const PASSWORD = 'password-of-root'
 const pods = new Map<number, RunningHost>()
 let root: string
 /** Four peer ports, then four client ports. */
@@ -38,7 +40,10 @@ beforeEach(async () => {
   const settings = String(configMap?.getIn(['data', 'quorate.yaml']))
     .replaceAll(/quorate-(\d)\.quorate-hosts:7501/g, (_, n) => `127.0.0.1:${ports[Number(n)]}`)
     .replace('quorate:7401', `127.0.0.1:${ports[4]}`)
+    .replaceAll('/etc/quorate-secrets/', '')
   await writeFile(join(root, 'quorate.yaml'), settings)
+  await writeFile(join(root, 'secret'), 'a-secret-of-16-bytes')
+  await writeFile(join(root, 'admin-password'), PASSWORD)
 })
 afterEach(async () => {
   await Promise.all([...pods.keys()].map(stop))
@@ -67,7 +72,12 @@ async function ready(...all: number[]): Promise<void> {
 }
 
 function topics<T>(n: number, use: (log: Log) => Promise<T>): Promise<T> {
-  return withTopics({ connect: pod(n).clientAddress, data: root, timeout: 60_000 }, 't', use)
+  const signIn = { user: 'root', passwordFile: join(root, 'admin-password') }
+  return withTopics(
+    { ...signIn, connect: pod(n).clientAddress, data: root, timeout: 60_000 },
+    't',
+    use,
+  )
 }
 
 it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () => {
@@ -75,6 +85,7 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
   await ready(0, 1, 2)
   const { clientAddress } = pod(0)
   let { kv } = pod(0)
+  expect(await kv.admin.users()).toMatchObject([{ name: 'root' }])
   await kv.put('key', 'value')
   await stop(2)
   await wipe(2)
@@ -87,7 +98,9 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
   for (const n of [1, 2, 3]) await kv.admin.drain(`quorate-${n}`)
   for (const n of [3, 2, 1]) {
     await eventuallyPasses(() => kv.admin.leave(`quorate-${n}`), 200)
-    await tellOfLeaving([clientAddress], `quorate-${n}`)
+    await tellOfLeaving([clientAddress], `quorate-${n}`, {
+      authorization: adminAuthorization(PASSWORD),
+    })
     await stop(n)
     await expect(start(n)).rejects.toThrow(/has left the cluster.*empty data directory/)
     await wipe(n)
@@ -107,22 +120,26 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
   for (const n of [1, 2, 3]) expect((await pod(n).kv.get('key'))?.text()).toBe('value')
 })
 
-it('the wiped first host of a grown cluster rejoins with its unchanged command, and learns its peers', async () => {
+it('a single host grows and restarts only with --no-bootstrap, and then rejoins on an empty disk', async () => {
   await writeFile(join(root, 'quorate.yaml'), 'replicas: 3')
   await start(0)
   await pod(0).kv.put('key', 'value')
+  const remedy = 'start host quorate-0 with --no-bootstrap'
+  await expect(start(1, '--join', pod(0).clientAddress)).rejects.toThrow(remedy)
+  expect(await addressTable(0)).not.toContain('quorate-1')
+  await stop(0)
+  await start(0, '--no-bootstrap')
   for (const n of [1, 2]) await start(n, '--join', pod(0).clientAddress)
   await expect.poll(async () => (await pod(1).kv.status()).failuresTolerated, PATIENCE).toBe(1)
-  for (const flags of [[], ['--no-bootstrap']]) {
-    await stop(0)
-    await wipe(0)
-    await start(0, ...flags)
-    expect((await pod(0).kv.get('key', { timeoutMs: 60_000 }))?.text()).toBe('value')
-    expect(await pod(0).kv.identity.decided).toBe('rejoin')
-    await ready(0)
-    expect(await addressTable(0)).toMatch(/quorate-1.*quorate-2/s)
-  }
-  // With all peers down it cannot know of the cluster. It stops at first contact, and the peer keeps its addresses.
+  await stop(0)
+  await expect(start(0)).rejects.toThrow(remedy)
+  await wipe(0)
+  await start(0, '--no-bootstrap')
+  expect((await pod(0).kv.get('key', { timeoutMs: 60_000 }))?.text()).toBe('value')
+  expect(await pod(0).kv.identity.decided).toBe('rejoin')
+  await ready(0)
+  expect(await addressTable(0)).toMatch(/quorate-1.*quorate-2/s)
+  // Without the flag and with all peers down, it cannot know of the cluster. It stops at first contact, and the peer keeps its addresses.
   await Promise.all([0, 1, 2].map(stop))
   await wipe(0)
   await start(0)
@@ -136,6 +153,8 @@ it('the wiped first host of a grown cluster rejoins with its unchanged command, 
 it('a removed host reports its removal in /readyz', async () => {
   await writeFile(join(root, 'quorate.yaml'), 'replicas: 1')
   await start(0)
+  await stop(0)
+  await start(0, '--no-bootstrap')
   const { kv, clientAddress } = pod(0)
   await start(1, '--join', clientAddress)
   await kv.admin.drain('quorate-1')
