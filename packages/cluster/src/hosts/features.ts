@@ -14,13 +14,14 @@ import type { FeatureLevel } from './feature-level.ts'
 import { OldPeers } from './old-peers.ts'
 import type { Suspicion } from './suspicion.ts'
 
-/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. `kept-work`: see ADR 106. */
+/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. `kept-work`: see ADR 106. `session-rows`: see ADR 118. */
 const CLUSTER_FEATURES: readonly string[] = [
   'resizing',
   'sets',
   'zones',
   'store-callers',
   'kept-work',
+  'session-rows',
 ]
 
 const TIMEOUT_MAX_MS = 1_000
