@@ -22,7 +22,7 @@ function scan(
 
 /** Whether a file is text that a rule can read. */
 export function isText(path: string): boolean {
-  return !/\.(png|jpe?g|gif|ico|woff2?|gz|br|zip|tgz|bin|wasm|pdf)$/.test(path)
+  return !/\.(png|jpe?g|gif|ico|woff2?|gz|br|xz|zip|tgz|bin|wasm|pdf)$/.test(path)
 }
 
 /** No absolute path of the machine on which something was written. */
