@@ -269,18 +269,19 @@ async function run(entry, code) {
   return outputProblem(code, result.stdout)
 }
 
-/** Checks the documents named as arguments, or all of them. */
-async function checkAll() {
+/**
+ * Compiles examples, and runs those that are meant to run.
+ * @param {readonly Example[]} examples
+ * @param {(example: Example) => boolean} mayRun
+ * @returns {Promise<number>} how many ran
+ * @throws with every failure
+ */
+export async function checkExamples(examples, mayRun) {
   const folder = join(root, '.readme-code')
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder)
   try {
     linkLibraries(folder)
-    const named = process.argv.slice(2)
-    const examples = (named.length > 0 ? named : [...documents(), ...sources()]).flatMap((file) => {
-      const text = readFileSync(join(root, file), 'utf8')
-      return file.endsWith('.ts') ? commentExamplesOf(file, text) : examplesOf(file, text)
-    })
     /** @type {Map<string, Example>} */
     const modules = new Map()
     for (const example of examples) {
@@ -302,7 +303,7 @@ async function checkAll() {
     for (const [name, example] of modules) {
       // Examples for a test runner describe tests; only a runner can run them.
       if (!example.isRun || /from '(?:vitest|node:test)'/.test(example.code)) continue
-      if (example.isFirst && example.file.startsWith('packages/')) continue
+      if (!mayRun(example)) continue
       ran++
       // A guide may declare a function that the reader supplies.
       const problem =
@@ -311,10 +312,24 @@ async function checkAll() {
       if (problem !== '') failures.push(`${example.file}:${example.line} ${problem}`)
     }
     if (failures.length > 0) throw new Error(failures.join('\n'))
-    console.log(`${modules.size} examples compile, ${ran} of them ran`)
+    return ran
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
+}
+
+/** Checks the documents named as arguments, or all of them. */
+async function checkAll() {
+  const named = process.argv.slice(2)
+  const examples = (named.length > 0 ? named : [...documents(), ...sources()]).flatMap((file) => {
+    const text = readFileSync(join(root, file), 'utf8')
+    return file.endsWith('.ts') ? commentExamplesOf(file, text) : examplesOf(file, text)
+  })
+  const ran = await checkExamples(
+    examples,
+    ({ file, isFirst }) => !isFirst || !file.startsWith('packages/'),
+  )
+  console.log(`${examples.length} examples compile, ${ran} of them ran`)
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main(checkAll)

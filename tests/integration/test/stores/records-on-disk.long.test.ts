@@ -31,9 +31,7 @@ import { ClassicLevel } from 'classic-level'
 import * as current from 'quorate'
 import type { StoreOptions } from 'quorate'
 import { describe, expect, test } from 'vitest'
-import { V0_7_0, hasReleases } from '../../../../scripts/release/releases.mjs'
 import { SHORT_LIVED } from '../support/processes.ts'
-import { buildRelease } from '../upgrade/released-build.ts'
 import { notesOf } from './notes.mjs'
 
 const MIB = 1_048_576
@@ -219,24 +217,6 @@ describe('conversions', () => {
       // A store is converted even if its definition is missing at that start.
       await (await start(directory, { records: 'memory' })).close()
       await expectNotes((await start(directory, { stores: [others] })).store.use(others) as Notes)
-    },
-  )
-
-  test.skipIf(!hasReleases())(
-    'release 0.7.0 refuses records on disk unharmed, and opens them once they are back in memory',
-    LONG,
-    async () => {
-      const release = (await import((await buildRelease(V0_7_0)).library)) as typeof current
-      const released = notesOf(release)
-      const directory = await filled('disk')
-      const open = () => release.openStore({ data: directory.path, stores: [released] })
-      await expect(open()).rejects.toThrow('keeps records on disk, which this release cannot read')
-      for (const records of [undefined, 'memory'] as const) {
-        const host = await start(directory, { records })
-        await expectNotes(host.notes)
-        await host.close()
-      }
-      await expectNotes(directory.own(await open()).use(released) as Notes)
     },
   )
 })

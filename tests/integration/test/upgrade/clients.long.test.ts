@@ -1,21 +1,11 @@
-// Topic clients and error reasons across releases, in both directions.
+// Topic clients and error reasons between this release and the previous one, in both directions.
 import { isQuotaExceeded } from '@quorate/kv'
 import type { connect, KvClient } from '@quorate/kv'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { values } from '@quorate/test-support/log/records'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import {
-  hasReleases,
-  V0_1_0,
-  V0_2_0,
-  V0_3_0,
-  V0_4_0,
-  V0_5_0,
-  V0_6_0,
-  V0_7_0,
-} from '../../../../scripts/release/releases.mjs'
-import { sampledCases } from '../simulation/sample.ts'
+import { PREVIOUS, hasReleases } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -37,47 +27,44 @@ async function fill(kv: KvClient): Promise<unknown> {
 
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('clients of two releases', () => {
-  it.each(sampledCases([V0_7_0, V0_3_0, V0_2_0, V0_1_0, V0_6_0, V0_5_0, V0_4_0], 4))(
-    'use topics throughout an upgrade from %s',
-    async (commit) => {
-      const release = await buildRelease(commit)
-      let { cli } = release
-      const cluster = await processCluster({
-        ...CLUSTER,
-        ids: IDS,
-        options: ['--topics'],
-        build: () => cli,
-      })
-      onTestFinished(() => cluster.remove())
-      await Promise.all(IDS.map((id) => cluster.start(id)))
-      const addresses = cluster.addresses.map((address) => address.replace(/client$/, 'topics'))
-      const options = { addresses, dialer: webSocketDialer(), ...CALL }
-      const library = (await import(release.library)) as { connectLog: typeof connectLog }
-      await using old = await library.connectLog(options)
-      await using current = await connectLog(options)
-      await current.createTopic('t', CALL)
-      const sent: string[] = []
-      async function appendAndRead(): Promise<void> {
-        for (const log of [old, current]) {
-          const value = `${sent.length}`
-          await log.append('t', [{ value }], CALL)
-          sent.push(value)
-          expect(await values(log.read('t', 0, CALL))).toEqual(sent)
-        }
+  it('use topics throughout an upgrade', async () => {
+    const release = await buildRelease(PREVIOUS)
+    let { cli } = release
+    const cluster = await processCluster({
+      ...CLUSTER,
+      ids: IDS,
+      options: ['--topics'],
+      build: () => cli,
+    })
+    onTestFinished(() => cluster.remove())
+    await Promise.all(IDS.map((id) => cluster.start(id)))
+    const addresses = cluster.addresses.map((address) => address.replace(/client$/, 'topics'))
+    const options = { addresses, dialer: webSocketDialer(), ...CALL }
+    const library = (await import(release.library)) as { connectLog: typeof connectLog }
+    await using old = await library.connectLog(options)
+    await using current = await connectLog(options)
+    await current.createTopic('t', CALL)
+    const sent: string[] = []
+    async function appendAndRead(): Promise<void> {
+      for (const log of [old, current]) {
+        const value = `${sent.length}`
+        await log.append('t', [{ value }], CALL)
+        sent.push(value)
+        expect(await values(log.read('t', 0, CALL))).toEqual(sent)
       }
+    }
+    await appendAndRead()
+    cli = CLI
+    for (const id of IDS) {
+      await cluster.stop(id)
+      await cluster.start(id)
       await appendAndRead()
-      cli = CLI
-      for (const id of IDS) {
-        await cluster.stop(id)
-        await cluster.start(id)
-        await appendAndRead()
-      }
-    },
-  )
+    }
+  })
 
   it('recognise an exceeded quota on hosts of the other release', async () => {
-    // Hosts of 0.2.0 send no reason with an error, so the client must derive it.
-    let { cli } = await buildRelease(V0_2_0)
+    const release = await buildRelease(PREVIOUS)
+    let { cli } = release
     const cluster = await processCluster({
       ...CLUSTER,
       ids: ['a'],
@@ -92,10 +79,8 @@ describe.skipIf(!hasReleases())('clients of two releases', () => {
     await cluster.stop('a')
     cli = CLI
     await cluster.start('a')
-    for (const commit of [V0_7_0, V0_6_0, V0_5_0, V0_4_0, V0_3_0, V0_2_0, V0_1_0]) {
-      const old = (await import((await buildRelease(commit)).client)) as { connect: typeof connect }
-      const kv = await old.connect({ addresses: cluster.addresses, dialer: webSocketDialer() })
-      expect(isQuotaExceeded(await fill(kv))).toBe(true)
-    }
+    const old = (await import(release.client)) as { connect: typeof connect }
+    const kv = await old.connect({ addresses: cluster.addresses, dialer: webSocketDialer() })
+    expect(isQuotaExceeded(await fill(kv))).toBe(true)
   })
 })

@@ -1,4 +1,4 @@
-// A custom store and a replicated group of release 0.2.0 through a rolling upgrade. Their commands can be edited afterwards.
+// A custom store and a replicated group of release 0.2.0 through an upgrade. Their commands can be edited afterwards.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { raft } from '@quorate/raft'
 import { replicate } from '@quorate/runtime'
 import { openStore } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_2_0 } from '../../../../scripts/release/releases.mjs'
+import { hasReleases } from '../../../../scripts/release/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -17,7 +17,7 @@ const CALL = { timeoutMs: 60_000 }
 const POLL = { timeout: 60_000 }
 const current = { openStore, shardedStore, replicate, raft }
 const partitioner = { shards: 1, shardOf: () => 0 }
-// Large enough for a snapshot of several lines, whose digest both releases must compute alike.
+// Large enough for a snapshot of several lines.
 const initial = { count: 0, rows: Array.from({ length: 5_000 }, (_, n) => ({ n })) }
 const adding = (step: number) => ({ add: (state: typeof initial) => (state.count += step) })
 
@@ -38,10 +38,10 @@ async function openHost(library: typeof current, options: object, step: number) 
 }
 
 test.skipIf(!hasReleases())(
-  'hosts of both releases serve each other, and then stop replaying commands',
+  'upgraded hosts replay the commands of 0.2.0, and then stop replaying',
   { timeout: 300_000 },
   async () => {
-    const released = (await import((await buildRelease(V0_2_0)).library)) as typeof current
+    const released = (await import((await buildRelease('0.2.0')).library)) as typeof current
     const data = await mkdtemp(join(tmpdir(), 'quorate-custom-upgrade-'))
     const ports = await freePorts(IDS.length)
     const peers = Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`]))
@@ -70,15 +70,14 @@ test.skipIf(!hasReleases())(
     }
 
     await Promise.all(IDS.map((id) => restart(id, released)))
-    await addEverywhere()
-    for (const id of IDS) {
-      await restart(id, current)
-      for (const leader of 'ac') {
-        await expect.poll(() => lead(leader), POLL).toBe(2)
-        await addEverywhere()
-      }
+    for (let round = 0; round < 3; round++) await addEverywhere()
+    await Promise.all(all().map(({ store }) => store.close()))
+    await Promise.all(IDS.map((id) => restart(id, current)))
+    for (const leader of 'acac') {
+      await expect.poll(() => lead(leader), POLL).toBe(2)
+      await addEverywhere()
     }
-    const truncated = () => replicas().filter((replica) => replica.consensus().firstIndex > 30)
+    const truncated = () => replicas().filter((replica) => replica.consensus().firstIndex > 18)
     await expect.poll(() => truncated().length, POLL).toBe(6)
     for (const id of IDS) await restart(id, current, 100)
     expect(await hosts.get('b')!.add()).toEqual([count + 100, count + 100])

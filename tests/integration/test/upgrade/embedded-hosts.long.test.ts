@@ -1,4 +1,4 @@
-// Embedded hosts of a release through a rolling upgrade, with the formats that 0.3.0 introduced: SQLite storage,
+// Embedded hosts of the previous release through a rolling upgrade, with SQLite storage,
 // tuple keys, replicated effects and timers.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,15 +10,7 @@ import { sqliteStorage } from '@quorate/storage-sqlite'
 import { defineStore, openStore } from 'quorate'
 import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { expect, onTestFinished, test } from 'vitest'
-import {
-  hasReleases,
-  V0_3_0,
-  V0_4_0,
-  V0_5_0,
-  V0_6_0,
-  V0_7_0,
-} from '../../../../scripts/release/releases.mjs'
-import { sampledCases } from '../simulation/sample.ts'
+import { PREVIOUS, hasReleases } from '../../../../scripts/release/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -68,12 +60,10 @@ async function openHost(
 }
 
 // Needs git history and a SQLite driver.
-test
-  .skipIf(!hasReleases() || !hasSqlite)
-  .each(sampledCases([V0_7_0, V0_3_0, V0_6_0, V0_5_0, V0_4_0], 2))(
-  'hosts of %s on SQLite keep tuple keys, custom stores, timers and groups',
-  async (commit) => {
-    const released = (await import((await buildRelease(commit)).library)) as typeof current
+test.skipIf(!hasReleases() || !hasSqlite)(
+  'hosts on SQLite keep tuple keys, custom stores, timers and groups',
+  async () => {
+    const released = (await import((await buildRelease(PREVIOUS)).library)) as typeof current
     const data = await mkdtemp(join(tmpdir(), 'quorate-embedded-upgrade-'))
     const ports = await freePorts(IDS.length)
     const peers = Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`]))

@@ -1,10 +1,10 @@
-// An empty replica beside hosts of release 0.4.0, which cannot report whether they have its group.
+// An empty replica beside hosts of the previous release.
 import { pathToFileURL } from 'node:url'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { afterEach, describe, expect, test } from 'vitest'
-import { hasReleases, V0_4_0 } from '../../../../scripts/release/releases.mjs'
-import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
+import { PREVIOUS, hasReleases } from '../../../../scripts/release/releases.mjs'
+import { ManualHosts, VOTERS } from '../support/manual-hosts.ts'
 import { buildRelease } from './released-build.ts'
 
 // The release is built from the history of the repository.
@@ -14,7 +14,7 @@ describe.skipIf(!hasReleases()).each([raft(), paxos()])('$name', (consensus) => 
 
   const add = (id: string) => world.run(world.counters[id]!.add(1))
   async function startOld(ids: readonly string[]): Promise<void> {
-    const { library } = await buildRelease(V0_4_0)
+    const { library } = await buildRelease(PREVIOUS)
     const current = world.release
     world.release = (await import(pathToFileURL(library).href)) as typeof current
     await world.start(ids)
@@ -27,17 +27,6 @@ describe.skipIf(!hasReleases()).each([raft(), paxos()])('$name', (consensus) => 
     await world.start(VOTERS.slice(old))
     expect(await add('c')).toBe(1)
     await world.run(world.hosts['c']!.ready())
-  })
-
-  test('a new host beside one old host that has no leader starts with isNew', async () => {
-    world = new ManualHosts(consensus)
-    await startOld(['a'])
-    await world.start(['b'])
-    await expect(add('b')).rejects.toThrow('isNew: true')
-    await world.stop(['b'])
-    const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
-    world.counters['b'] = await world.run(world.release.replicate(await world.host('b'), options))
-    expect(await add('b')).toBe(1)
   })
 
   test('a wiped host does not elect an old host that lags', async () => {

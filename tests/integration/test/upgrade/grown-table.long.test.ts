@@ -12,7 +12,7 @@ import type { Host } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_3_0, V0_4_0 } from '../../../../scripts/release/releases.mjs'
+import { hasReleases } from '../../../../scripts/release/releases.mjs'
 import { buildRelease } from './released-build.ts'
 
 const IDS = ['a', 'b', 'c', 'd']
@@ -27,10 +27,10 @@ const tableOf = (library: typeof current) =>
     .with({ add: ['d'] })
 
 // A shallow clone has no release to build.
-test.skipIf(!hasReleases()).each([V0_3_0, V0_4_0])(
-  'a store keeps the table of %s through a rolling upgrade and lost disks',
-  async (commit) => {
-    const released = (await import((await buildRelease(commit)).library)) as typeof current
+test.skipIf(!hasReleases()).each(['0.3.0', '0.4.0'] as const)(
+  'a store keeps the table of %s through an upgrade and lost disks',
+  async (version) => {
+    const released = (await import((await buildRelease(version)).library)) as typeof current
     const data = await mkdtemp(join(tmpdir(), 'quorate-grown-table-'))
     const network = memoryNetwork()
     const hosts = new Map<string, { host: Host; kv: HostedKv }>()
@@ -82,7 +82,8 @@ test.skipIf(!hasReleases()).each([V0_3_0, V0_4_0])(
 
     await Promise.all(IDS.map((id) => restart(id, released)))
     await incrementAll(hosts.get('a')!.kv)
-    await incrementAll(await restart('a', current))
+    await Promise.all(IDS.map(stop))
+    await Promise.all(IDS.map((id) => restart(id, current)))
     await incrementAll(hosts.get('b')!.kv)
     await incrementAll(await restart('d', current, 'second-disk'))
     const kv = await restart('d', current, 'third-disk', true)

@@ -1,5 +1,4 @@
-// The command of the released version, built from this repository's own history, for tests in which
-// it and the present version work together.
+// The command and libraries of a release, built from this repository's own history.
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
@@ -8,34 +7,36 @@ import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'esbuild'
 import { build } from 'esbuild'
-import { extractRelease } from '../../../../scripts/release/releases.mjs'
+import { RELEASES, extractRelease } from '../../../../scripts/release/releases.mjs'
+import type { Version } from '../../../../scripts/release/releases.mjs'
 
-/** Where releases have their command. */
-const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']
-const LIBRARY = `
+/** What the tests use of a release, by the first release that has it. */
+const EXPORTS_SINCE: Partial<Record<Version, string>> = {
+  '0.1.0': `
 export { openStore } from './packages/quorate/src/index.ts'
 export { paxos } from '@quorate/paxos'
 export { createBlobs } from '@quorate/blobs'
 export { connectLog } from '@quorate/log'
-`
-const CUSTOM_STORES = `
+`,
+  '0.2.0': `
 export { shardedStore } from '@quorate/cluster'
 export { raft } from '@quorate/raft'
 export { replicate } from '@quorate/runtime'
-`
-const SINCE_0_3_0 = `
+`,
+  '0.3.0': `
 export { defineStore } from '@quorate/cluster'
 export { createKv } from '@quorate/kv'
 export { hashRing } from '@quorate/ring'
 export { createHost } from '@quorate/runtime'
 export { sqliteStorage } from '@quorate/storage-sqlite'
-`
-const SINCE_0_4_0 = `
-export { connect, connectStore } from './packages/quorate/src/index.ts'
-export { createCluster, hostStore, serveStores, withTasks } from '@quorate/cluster'
-export { memoryStorage } from '@quorate/storage-memory'
-export { webSocketListener, webSockets } from '@quorate/transport-ws'
-`
+`,
+  '0.4.0': `
+export { createCluster, hostStore } from '@quorate/cluster'
+`,
+  '0.7.0': `
+export { recoverCluster } from '@quorate/cluster'
+`,
+}
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
 const cache = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url))
@@ -46,14 +47,18 @@ export interface Release {
   readonly cli: string
   /** A module with `connect` of its `kv` and `webSocketDialer` of its `transport-ws`. */
   readonly client: string
-  /** A module with `openStore`, `paxos`, `createBlobs` and `connectLog`; empty before 0.1.0. */
+  /** A module with `openStore`, `paxos`, `createBlobs` and `connectLog`, and more of later releases. */
   readonly library: string
 }
 
 /** Builds a release, once for each text of this file. */
-export async function buildRelease(commit: string): Promise<Release> {
+export async function buildRelease(version: Version): Promise<Release> {
   const recipe = readFileSync(fileURLToPath(import.meta.url))
-  const key = createHash('sha256').update(recipe).update(commit).digest('hex').slice(0, 12)
+  const key = createHash('sha256')
+    .update(recipe)
+    .update(RELEASES[version])
+    .digest('hex')
+    .slice(0, 12)
   const folder = join(cache, key)
   const release = {
     cli: join(folder, 'cli.js'),
@@ -64,26 +69,20 @@ export async function buildRelease(commit: string): Promise<Release> {
   await mkdir(cache, { recursive: true })
   const sources = await mkdtemp(join(cache, 'sources-'))
   try {
-    extractRelease(commit, sources)
+    extractRelease(version, sources)
     const client = join(sources, 'client.ts')
     await writeFile(
       client,
       "export { connect } from '@quorate/kv'\nexport { webSocketDialer } from '@quorate/transport-ws'\n",
     )
     const library = join(sources, 'library.ts')
-    const ifHas = (path: string, text: string): string =>
-      existsSync(join(sources, path)) ? text : ''
-    await writeFile(
-      library,
-      ifHas('packages/blobs', LIBRARY) +
-        ifHas('packages/cluster/src/store', CUSTOM_STORES) +
-        ifHas('packages/storage-sqlite', SINCE_0_3_0) +
-        ifHas('packages/cluster/src/store/testing', SINCE_0_4_0),
+    const versions = Object.keys(RELEASES)
+    const exports = Object.entries(EXPORTS_SINCE).filter(
+      ([since]) => versions.indexOf(since) >= versions.indexOf(version),
     )
+    await writeFile(library, exports.map(([, text]) => text).join(''))
     const unfinished = join(sources, 'built')
-    const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>
-      existsSync(path),
-    ) as string
+    const cli = join(sources, 'packages/quorate/src/cli.ts')
     await build({
       entryPoints: { cli, client, library },
       outdir: unfinished,

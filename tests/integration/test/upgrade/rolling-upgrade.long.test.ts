@@ -1,20 +1,10 @@
-// A cluster of the released version is upgraded host by host while clients of both versions write, read, watch
+// A cluster of the previous release is upgraded host by host while clients of both versions write, read, watch
 // and run transactions: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
 import { decodeUtf8, systemClock } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { KvClient, KvTransaction } from '@quorate/kv'
-import {
-  hasReleases,
-  RELEASES,
-  V0_1_0,
-  V0_2_0,
-  V0_3_0,
-  V0_4_0,
-  V0_5_0,
-  V0_6_0,
-  V0_7_0,
-} from '../../../../scripts/release/releases.mjs'
+import { PREVIOUS, hasReleases } from '../../../../scripts/release/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
 import type { Release } from './released-build.ts'
@@ -28,25 +18,6 @@ const WORKERS = 4
 /** Between phases, workers pause, so that the load leaves processor time to hosts that start. */
 const PAUSE_MS = 60
 const ACCOUNTS = Array.from({ length: 8 }, (_, at) => `account/${at}`)
-/** CI upgrades from each release with one algorithm. The latest release also has the other one, with kills. */
-const IN_CI = [
-  `paxos ${V0_7_0}`,
-  `raft ${V0_6_0}`,
-  `paxos ${V0_5_0}`,
-  `raft ${V0_4_0}`,
-  `paxos ${V0_3_0}`,
-  `raft ${V0_2_0}`,
-  `paxos ${V0_1_0}`,
-]
-const ALL = RELEASES.flatMap((commit) => [`raft ${commit}`, `paxos ${commit}`])
-const WITH_KILLS = [V0_7_0, V0_6_0, V0_5_0].flatMap(
-  (commit) =>
-    [
-      ['raft', commit],
-      ['paxos', commit],
-    ] as const,
-)
-const UPGRADES = [...new Set([...IN_CI, ...ALL])].map((text) => text.split(' ') as [string, string])
 
 /** An absent key counts as 0. */
 function numbersOf(tx: KvTransaction, keys: readonly string[]): Promise<number[]> {
@@ -230,17 +201,17 @@ async function upgradeUnderLoad(
 
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('a cluster that is upgraded host by host', () => {
-  it.each(sampledCases(UPGRADES, IN_CI.length))(
-    'answers every request of clients of both versions (%s, from %s)',
-    async (consensus, commit) => {
-      expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])
+  it.each(sampledCases(['paxos', 'raft']))(
+    'answers every request of clients of both versions (%s)',
+    async (consensus) => {
+      expect(await upgradeUnderLoad(consensus, await buildRelease(PREVIOUS))).toEqual([])
     },
   )
 
-  it.each(sampledCases(WITH_KILLS))(
-    'commits every transaction once when hosts of both versions are killed (%s, from %s)',
-    async (consensus, commit) => {
-      expect(await upgradeUnderLoad(consensus, await buildRelease(commit), true)).toEqual([])
+  it.each(sampledCases(['raft', 'paxos']))(
+    'commits every transaction once when hosts of both versions are killed (%s)',
+    async (consensus) => {
+      expect(await upgradeUnderLoad(consensus, await buildRelease(PREVIOUS), true)).toEqual([])
     },
   )
 })

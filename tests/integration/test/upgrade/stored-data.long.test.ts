@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import type { Kv } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
+import { hasReleases } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -78,7 +78,7 @@ describe.skipIf(!hasReleases())('data written by 0.1.0', () => {
     async (state) => {
       const directory = await mkdtemp(join(tmpdir(), 'quorate-upgrade-'))
       onTestFinished(() => rm(directory, { recursive: true, force: true }))
-      const old = (await import((await buildRelease(V0_1_0)).library)) as Library
+      const old = (await import((await buildRelease('0.1.0')).library)) as Library
       const written = await withStore(old, directory, state, async (kv, blobs) => {
         await kv.put('session', 'open', { ttlMs: DAY_MS })
         await blobs.put('report', BLOB)
@@ -104,7 +104,7 @@ describe.skipIf(!hasReleases())('data written by 0.1.0', () => {
   )
 
   it('keeps keys, users, topics and backups after SIGKILL of a Raft cluster', async () => {
-    let { cli } = await buildRelease(V0_1_0)
+    let { cli } = await buildRelease('0.1.0')
     const cluster = await processCluster({
       ids: IDS,
       consensus: 'raft',

@@ -1,9 +1,9 @@
-// Topics that release 0.1.0 has written migrate to the shard map, after a rolling upgrade and after a recovery.
+// Topics that release 0.1.0 has written migrate to the shard map, after an upgrade and after a recovery.
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { values } from '@quorate/test-support/log/records'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
+import { hasReleases } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster, runCommand } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -13,8 +13,8 @@ const POLL = { timeout: 90_000, interval: 250 }
 
 // A shallow clone lacks the commit of the release.
 describe.skipIf(!hasReleases())('topics of 0.1.0', () => {
-  it.each(['a rolling upgrade', 'a recovery'])('move to a new host after %s', async (event) => {
-    let { cli } = await buildRelease(V0_1_0)
+  it.each(['an upgrade', 'a recovery'])('move to a new host after %s', async (event) => {
+    let { cli } = await buildRelease('0.1.0')
     const cluster = await processCluster({
       ids: IDS,
       consensus: 'raft',
@@ -38,18 +38,15 @@ describe.skipIf(!hasReleases())('topics of 0.1.0', () => {
     }
     await append('old')
     cli = CLI
+    for (const id of IDS.toReversed()) await cluster.stop(id)
     if (event === 'a recovery') {
-      for (const id of IDS.toReversed()) await cluster.stop(id)
       const { code, err } = await runCommand('recover', '--data', cluster.data, '--lost', 'b,c')
       if (code !== 0) throw new Error(err)
       await cluster.start('a')
       for (const id of 'de') await cluster.join(id)
     } else {
-      for (const id of IDS) {
-        await cluster.stop(id)
-        await cluster.start(id)
-        await append(`after ${id}`)
-      }
+      await Promise.all(IDS.map((id) => cluster.start(id)))
+      await append('upgraded')
       await cluster.join('d')
       await client.admin.drain('c', CALL)
     }

@@ -1,10 +1,10 @@
-// A 0.1.0 cluster with users withholds its reports from a host that has not started. An empty host must still find that
-// the cluster has data, and permissions must hold in every mix of versions.
+// A host that loses its disk during a rolling upgrade must find that the cluster has data, and permissions must hold in
+// every mix of versions.
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, it, onTestFinished } from 'vitest'
-import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
+import { PREVIOUS, hasReleases } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster, runWithInput } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -13,9 +13,9 @@ const PASSWORD = 'correct horse'
 const ROOT = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` }
 
 it.skipIf(!hasReleases())(
-  'a 0.1.0 cluster keeps its keys and users through an upgrade in which the first host loses its disk',
+  'a cluster keeps its keys and users through an upgrade in which the first host loses its disk',
   async () => {
-    const { cli } = await buildRelease(V0_1_0)
+    const { cli } = await buildRelease(PREVIOUS)
     const upgraded = new Set<string>()
     const cluster = await processCluster({
       ids: IDS,

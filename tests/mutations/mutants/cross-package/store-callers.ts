@@ -160,17 +160,4 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/cluster/test/store/callers.long.test.ts', name: 'end users leave' },
     ],
   },
-  {
-    id: 'store-callers-old-host',
-    file: 'packages/cluster/src/store/caller-support.ts',
-    find: 'if (without !== undefined) throw refusalFor(without)',
-    replace: '',
-    breaks: 'No idempotency key reaches a host of 0.4.0.',
-    killedBy: [
-      {
-        file: 'tests/integration/test/upgrade/store-callers.long.test.ts',
-        name: 'the tables of callers',
-      },
-    ],
-  },
 ]

@@ -6,7 +6,6 @@ const unit = 'packages/runtime/test/program/records.test.ts'
 const batches = 'packages/runtime/test/program/batch.test.ts'
 const hosts = 'packages/cluster/test/store/records.test.ts'
 const trial = 'packages/cluster/test/store/migration-trial.long.test.ts'
-const upgrade = 'tests/integration/test/upgrade/store-errors.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -108,8 +107,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'records-no-trial',
     file: `${source}/store/migrations/store-trial.ts`,
-    find: 'failed <= (program.migrationFailuresMax ?? passed + presumed)',
-    replace: 'passed > 0',
+    find: 'failed <= (program.migrationFailuresMax ?? 0)',
+    replace: 'failed <= (program.migrationFailuresMax ?? 1)',
     breaks: 'A migration that fails for too many records stops the deployment.',
     killedBy: [{ file: trial, name: 'stop the first' }],
   },
@@ -136,29 +135,5 @@ export const mutants: readonly Mutant[] = [
     replace: 'version',
     breaks: 'Only hosts whose trial has passed make a majority.',
     killedBy: [{ file: trial, name: 'no majority' }],
-  },
-  {
-    id: 'records-trial-defaults',
-    file: `${source}/store/migrations/early-defaults.ts`,
-    find: "program.migrationDefaults === 'after'",
-    replace: 'false',
-    breaks: 'A default that comes after a migration does not disable ??= in it.',
-    killedBy: [{ file: 'packages/cluster/test/store/migration-defaults.test.ts', name: 'assigns' }],
-  },
-  {
-    id: 'records-old-leader',
-    file: 'packages/cluster/src/store/form-protocol.ts',
-    find: 'wrapper: [TAGS.records]',
-    replace: 'wrapper: []',
-    breaks: 'A leader of 0.3.0 runs no command on records.',
-    killedBy: [{ file: upgrade, name: 'perKey' }],
-  },
-  {
-    id: 'records-old-caller',
-    file: 'packages/cluster/src/store/form-protocol.ts',
-    find: '~fingerprint >>> 0',
-    replace: 'fingerprint',
-    breaks: 'A host of 0.3.0 does not call a store with records.',
-    killedBy: [{ file: upgrade, name: 'perKey' }],
   },
 ]

@@ -5,7 +5,11 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { surfaceOf } from '../../../../../scripts/checks/api-compatible.mjs'
+import {
+  declarationFile,
+  declarationsOf,
+  findParts,
+} from '../../../../../scripts/build/declarations.mjs'
 import { MISTAKES, PROGRAM } from './mistakes.ts'
 
 const root = fileURLToPath(new URL('../../../../..', import.meta.url))
@@ -23,7 +27,9 @@ beforeAll(() => {
     join(project, 'node_modules'),
     'junction',
   )
-  const { entries, files } = surfaceOf(root)
+  const parts = findParts()
+  const entries = { quorate: join(root, 'packages/quorate/src/index.ts'), ...parts }
+  const files = declarationsOf(Object.values(entries), parts)
   for (const [path, text] of files) write(`types/${path}`, text)
   const compilerOptions = {
     strict: true,
@@ -34,7 +40,7 @@ beforeAll(() => {
     lib: ['es2023', 'esnext.disposable'],
     types: ['node'],
     paths: Object.fromEntries(
-      Object.entries(entries).map(([name, path]) => [name, [`./types/${path}`]]),
+      Object.entries(entries).map(([name, path]) => [name, [`./types/${declarationFile(path)}`]]),
     ),
   }
   write('tsconfig.json', JSON.stringify({ compilerOptions, include: ['*.ts'] }))

@@ -1,8 +1,8 @@
-// A rolling upgrade from release 0.4.0 while slow functions are in flight, on real processes.
+// Hosts of release 0.4.0 are killed during a slow function, and leave its claim in their logs. Slow functions then go on, on real processes.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { hasReleases, V0_4_0 } from '../../../../scripts/release/releases.mjs'
+import { hasReleases } from '../../../../scripts/release/releases.mjs'
 import { processHosts } from '../stores/process-hosts.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -11,7 +11,7 @@ const POLL = { timeout: 80_000 }
 
 /** Resolves with the labels of the functions that have taken effect. */
 async function upgrade(algorithm: string): Promise<unknown> {
-  const { library } = await buildRelease(V0_4_0)
+  const { library } = await buildRelease('0.4.0')
   const { processes, root } = await processHosts('./slow-process.ts', IDS, algorithm)
   await writeFile(join(root, 'released.mjs'), `export * from ${JSON.stringify(library)}`)
   const call = (id: string, name: string, ...args: string[]) => processes.call(id, 0, name, args)
@@ -27,20 +27,19 @@ async function upgrade(algorithm: string): Promise<unknown> {
     return [host, ...IDS.filter((id) => id !== host)] as never
   }
 
-  // Release 0.4.0 stores a claim before the third start. Its host is upgraded, and must end that claim.
+  // Release 0.4.0 stores a claim before the third start. The upgraded hosts must end that claim.
   await Promise.all(IDS.map((id) => processes.start(id, 0)))
   plan('a', 'claimed')
   const [first, second, third] = await blocked('claimed', /(.)\1\1/)
-  await processes.kill(first)
+  await Promise.all(IDS.map((id) => processes.kill(id)))
   await finish('claimed')
-  await restart(first)
+  await Promise.all(IDS.map(restart))
   await expect.poll(() => call(second, 'done'), POLL).toEqual(['claimed'])
 
-  const mixed = call(first, 'work', 'mixed')
-  await blocked('mixed')
+  const restarted = call(first, 'work', 'restarted')
+  await blocked('restarted')
   await processes.kill(second)
-  await Promise.all([finish('mixed'), restart(second), mixed])
-  await restart(third)
+  await Promise.all([finish('restarted'), restart(second), restarted])
 
   // The function outlasts its host's leadership and connections. Keys stay available, and it starts nowhere else.
   plan(third, 'announced')
@@ -50,7 +49,7 @@ async function upgrade(algorithm: string): Promise<unknown> {
   await call(other, 'put')
   await finish('announced')
   expect([await waiting, await starts('announced')]).toEqual([
-    ['claimed', 'mixed', 'announced'],
+    ['claimed', 'restarted', 'announced'],
     host,
   ])
 
@@ -72,9 +71,9 @@ for (const [algorithm, tags] of [
 ] as const)
   // The release is built from the history of the repository.
   test.skipIf(!hasReleases())(
-    `slow functions take effect once before, during and after an upgrade with ${algorithm}`,
+    `slow functions take effect once before and after an upgrade with ${algorithm}`,
     { timeout: 200_000, tags: [...tags] },
     async () => {
-      expect(await upgrade(algorithm)).toEqual(['claimed', 'mixed', 'announced', 'killed'])
+      expect(await upgrade(algorithm)).toEqual(['claimed', 'restarted', 'announced', 'killed'])
     },
   )
