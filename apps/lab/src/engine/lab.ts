@@ -403,7 +403,8 @@ class RunningLab implements Lab {
   #join(): () => void {
     const host = HOST_NAMES[this.#hosts.length]
     if (!this.settings.managed) throw conflict('hosts join only where the store moves its shards')
-    if (this.settings.hosts < 3) throw conflict('hosts join only a store that began with three or more')
+    if (this.settings.hosts < 3)
+      throw conflict('hosts join only a store that began with three or more')
     if (host === undefined) throw conflict(`there are at most ${HOST_NAMES.length} hosts`)
     this.#hosts.push(host)
     this.#parts.happenings.add('placement', `${host} joins, and will get some of the shards`)

@@ -71,7 +71,13 @@ export class World {
         const consensus = raft({ electionTimeoutMs: 600, heartbeatIntervalMs: 200 })
         this.#parts.set(host.id, {
           host,
-          kv: await createKv({ host, consensus, partitioner, managed, bootstrap: !host.stores('kv-map') }),
+          kv: await createKv({
+            host,
+            consensus,
+            partitioner,
+            managed,
+            bootstrap: !host.stores('kv-map'),
+          }),
         })
         this.open(host.id).catch((error: unknown) => this.sim.fail(error))
       },

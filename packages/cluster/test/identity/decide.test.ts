@@ -70,7 +70,7 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
     { peers: [empty('b', earlier), empty('c')] },
     'bootstrap wait rejoin',
   ],
-  ['a majority empty', { peers: [empty('b')]  }, 'wait wait rejoin'],
+  ['a majority empty', { peers: [empty('b')] }, 'wait wait rejoin'],
   [
     'all empty, but one has not recorded this disk',
     { peers: [empty('b', { disks: [] }), empty('c')] },
@@ -87,7 +87,11 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
     { peers: [member('b', { cluster: ['a1', 'b1'] })] },
     'bootstrap bootstrap rejoin',
   ],
-  ['members that did not count this disk', { peers: [member('b'), member('c')] }, 'rejoin rejoin rejoin'],
+  [
+    'members that did not count this disk',
+    { peers: [member('b'), member('c')] },
+    'rejoin rejoin rejoin',
+  ],
   [
     'a member saw an earlier disk',
     { peers: [member('b', earlier), member('c')] },

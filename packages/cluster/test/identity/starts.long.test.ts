@@ -27,7 +27,9 @@ test('a host joins by itself after all initial members have left', async () => {
   const cluster = await new SetOnDisks('a').start({ ...alone, balanceLeaders: false })
   await cluster.writeVia('a', 'v')
   const { admin } = await cluster.open('b')
-  await expect(cluster.run(admin.join('b'))).rejects.toThrow('restart host a with bootstrap: false in createCluster')
+  await expect(cluster.run(admin.join('b'))).rejects.toThrow(
+    'restart host a with bootstrap: false in createCluster',
+  )
   cluster.withoutBootstrap.add('a')
   await cluster.run(admin.join('b'))
   await cluster.run(admin.drain('a'))

@@ -6,17 +6,20 @@ import { ManualSet } from '../support/manual-set.ts'
 const voters = ['a', 'b', 'c']
 
 test('zones are recorded only once every host is known to support them', async () => {
-  const cluster = new ManualSet('a', 'b')
+  const cluster = new ManualSet(...voters)
   await cluster.startHosts({
     via: 'a',
     voters,
-    members: voters,
     intervalMs: 200,
     optionsOf: (id) => ({ zone: `zone-${id}` }),
   })
+  // Host c has reported that it is empty, and nothing else yet.
+  await cluster.run(cluster.clusters.get('a')!.identity.decided)
+  await cluster.run(cluster.clusters.get('b')!.identity.decided)
+  cluster.network.cut('c')
   await pass(cluster.clock, 8_000, 100)
   expect((await cluster.placement()).zones).toBeUndefined()
-  await cluster.open('c')
+  cluster.network.heal('c')
   await pass(cluster.clock, 8_000, 100)
   const { zones } = await cluster.run(cluster.clusters.get('a')!.status())
   expect(zones?.map(({ hosts }) => hosts.join())).toEqual(voters)

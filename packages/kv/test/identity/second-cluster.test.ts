@@ -25,30 +25,35 @@ test('a majority without its disks waits for the absent member, and names it', a
   expect(await fleet.read('a')).toBe('v')
 })
 
-test.each(['a', 'ab'])('initial members %s grow and restart only without bootstrap', async (initial) => {
-  const fleet = new Fleet({ ...placed(initial), managed: { intervalMs: 200 } })
-  const join = (id: string) => fleet.run(fleet.kv('c').admin.join(id))
-  await fleet.start(`${initial}cd`)
-  await fleet.write('a', 'v')
-  for (const id of initial) {
-    await expect(join('c')).rejects.toMatchObject({
-      code: 'INVALID_OPTIONS',
-      message: expect.stringMatching(`restart host [${initial.slice(initial.indexOf(id))}] ${FLAG}`),
-    })
-    // A refused join is no growth.
-    await fleet.stop(id)
-    await fleet.start(id)
-    await fleet.stop(id)
-    await fleet.start(id, { bootstrap: false })
-  }
-  for (const id of 'cd') await join(id)
-  for (const id of initial) {
-    await fleet.stop(id)
-    await expect(fleet.start(id)).rejects.toThrow(`start host ${id} ${FLAG}`)
-    await fleet.start(id, { bootstrap: false })
-  }
-  expect(await fleet.read('a')).toBe('v')
-})
+test.each(['a', 'ab'])(
+  'initial members %s grow and restart only without bootstrap',
+  async (initial) => {
+    const fleet = new Fleet({ ...placed(initial), managed: { intervalMs: 200 } })
+    const join = (id: string) => fleet.run(fleet.kv('c').admin.join(id))
+    await fleet.start(`${initial}cd`)
+    await fleet.write('a', 'v')
+    for (const id of initial) {
+      await expect(join('c')).rejects.toMatchObject({
+        code: 'INVALID_OPTIONS',
+        message: expect.stringMatching(
+          `restart host [${initial.slice(initial.indexOf(id))}] ${FLAG}`,
+        ),
+      })
+      // A refused join is no growth.
+      await fleet.stop(id)
+      await fleet.start(id)
+      await fleet.stop(id)
+      await fleet.start(id, { bootstrap: false })
+    }
+    for (const id of 'cd') await join(id)
+    for (const id of initial) {
+      await fleet.stop(id)
+      await expect(fleet.start(id)).rejects.toThrow(`start host ${id} ${FLAG}`)
+      await fleet.start(id, { bootstrap: false })
+    }
+    expect(await fleet.read('a')).toBe('v')
+  },
+)
 
 test('the first host of a grown store waits on an empty disk, and rejoins', async () => {
   const fleet = new Fleet({ ...placed('a'), managed: { intervalMs: 200 } })
@@ -69,7 +74,9 @@ test('the first host of a grown store waits on an empty disk, and rejoins', asyn
 
 test('bootstrapQuorum accepts only the value that always applies', async () => {
   const fleet = new Fleet(placed('a'))
-  await expect(fleet.start('a', { bootstrapQuorum: 'majority' as never })).rejects.toThrow('bootstrapQuorum')
+  await expect(fleet.start('a', { bootstrapQuorum: 'majority' as never })).rejects.toThrow(
+    'bootstrapQuorum',
+  )
   await fleet.start('a', { bootstrapQuorum: 'all' })
   expect(await fleet.decided('a')).toBe('bootstrap')
 })

@@ -92,7 +92,17 @@ const { Command } = createRequire(
 
 /** Starts a host, by assembly. */
 export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<StartedHost>>> = {
-  async serve({ id, data, peerPort, clientPort, peers, join: member, logger, settings, bootstrap }) {
+  async serve({
+    id,
+    data,
+    peerPort,
+    clientPort,
+    peers,
+    join: member,
+    logger,
+    settings,
+    bootstrap,
+  }) {
     const list = Object.entries(peers).map((entry) => entry.join('='))
     const flags = {
       id,
@@ -110,7 +120,9 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
     }
     const command = withServe(new Command('serve')).exitOverride()
     command.parse(
-      Object.entries(flags).flatMap(([name, value]) => (value ? [`--${name}`, `${value}`] : [])).concat(bootstrap ? [] : '--no-bootstrap'),
+      Object.entries(flags)
+        .flatMap(([name, value]) => (value ? [`--${name}`, `${value}`] : []))
+        .concat(bootstrap ? [] : '--no-bootstrap'),
       { from: 'user' },
     )
     await resolveSettings(command, undefined, {})
@@ -231,7 +243,14 @@ async function onHost(
 ): Promise<StartedHost> {
   const transport = webSockets({ listen: peerPort, peers })
   const storage = fsStorage(join(data, id), { onDamage: settings.onDamage })
-  const host = await createHost({ id, logger, transport, storage, bootstrap, metrics: prometheusMetrics() })
+  const host = await createHost({
+    id,
+    logger,
+    transport,
+    storage,
+    bootstrap,
+    metrics: prometheusMetrics(),
+  })
   try {
     await sleep(settings.openAfterMs ?? 0)
     const started = await open(host)

@@ -35,7 +35,14 @@ async function group(consensus: ConsensusFactory, limits: Partial<Limits>): Prom
     })
     const members = { voters: ['a', 'b', 'c'] }
     const snapshots = { keepEntries: 0 }
-    return host.createReplica({ group: 'g', consensus, stateMachine, members, snapshots })
+    return host.createReplica({
+      group: 'g',
+      consensus,
+      stateMachine,
+      members,
+      snapshots,
+      isNew: true,
+    })
   }
   const replicas = [await start('a'), await start('b')]
   await clock.advance(6_000)

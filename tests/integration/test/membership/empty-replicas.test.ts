@@ -54,7 +54,9 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
   test('a sole voter waits for its initial learner', async () => {
     const stateMachine = listMachine()
     const members = { voters: ['a'], learners: ['b'] }
-    await world.run((await world.host('a')).createReplica({ group: 'g', consensus, stateMachine, members }))
+    await world.run(
+      (await world.host('a')).createReplica({ group: 'g', consensus, stateMachine, members }),
+    )
     await world.clock.advance(10_000)
     expect(pending('a')?.message).toContain('waiting for initial members b')
     await world.host('b')
@@ -154,7 +156,9 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await world.start(['b'])
       await world.clock.advance(6_000)
       expect(pending('b')?.state).toBe(writes > 0 ? 'joining' : 'waiting')
-      expect(pending('b')?.message).toContain(writes > 0 ? 'start the other voters' : 'initial members a')
+      expect(pending('b')?.message).toContain(
+        writes > 0 ? 'start the other voters' : 'initial members a',
+      )
       await world.start(['a'])
       expect(await add('b')).toBe(writes + 2)
     },
@@ -395,9 +399,20 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
 test('empty voters wait for a voter that does not list them as a peer', async () => {
   const start = async (id: string, voters: readonly string[]) => {
     const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
-    const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: id !== 'a' })
+    const host = await createHost({
+      id,
+      storage: memoryStorage(),
+      transport,
+      bootstrap: id !== 'a',
+    })
     onTestFinished(() => host.close())
-    const group = await replicate(host, { group: 'g', consensus: raft(), voters, isNew: id === 'a', ...counter })
+    const group = await replicate(host, {
+      group: 'g',
+      consensus: raft(),
+      voters,
+      isNew: id === 'a',
+      ...counter,
+    })
     return { host, group, address: `ws://127.0.0.1:${transport.port}` }
   }
   const a = await start('a', ['a'])
@@ -447,7 +462,13 @@ test('a wiped sole initial voter that may bootstrap again stops when a member di
     const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
     const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: !isNew })
     onTestFinished(() => host.close())
-    const group = await replicate(host, { group: 'g', consensus: raft(), voters, isNew, ...counter })
+    const group = await replicate(host, {
+      group: 'g',
+      consensus: raft(),
+      voters,
+      isNew,
+      ...counter,
+    })
     return { host, group, address: `ws://127.0.0.1:${transport.port}` }
   }
   const [a, b] = [await start('a', ['a'], true), await start('b')]

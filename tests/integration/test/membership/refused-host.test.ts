@@ -47,6 +47,7 @@ describe.each([
 
       for (const id of ['a', 'b']) world.hosts[id]!.setPeer('c', 'at:c')
       await world.run(world.counters['c']!.add(1))
+      await world.run(world.hosts['c']!.ready())
       await world.stop(['a', 'b'])
       await expect(world.run(world.counters['c']!.add(1))).rejects.toThrow('check that a majority')
     },

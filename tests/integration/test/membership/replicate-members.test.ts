@@ -229,7 +229,13 @@ test.each([raft(), paxos()])(
       const host = await createHost({ id, storage: memoryStorage(), transport, bootstrap: false })
       onTestFinished(() => host.close({ signal: AbortSignal.abort() }))
       const voters = id === 'b' ? ['b'] : undefined
-      const group = await replicate(host, { group: 'g', consensus, voters, isNew: id === 'b', ...counter })
+      const group = await replicate(host, {
+        group: 'g',
+        consensus,
+        voters,
+        isNew: id === 'b',
+        ...counter,
+      })
       const setPeer = vi.spyOn(transport, 'setPeer')
       return { host, group, setPeer, url: `ws://127.0.0.1:${transport.port}` }
     }
@@ -252,8 +258,19 @@ test.each([raft(), paxos()])(
 
 test('over WebSockets, a missing or invalid address and the removal of the last voter are refused', async () => {
   const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers: {} })
-  await using host = await createHost({ id: 'a', storage: memoryStorage(), transport, bootstrap: false })
-  const group = await replicate(host, { group: 'g', consensus: raft(), voters: ['a'], isNew: true, ...counter })
+  await using host = await createHost({
+    id: 'a',
+    storage: memoryStorage(),
+    transport,
+    bootstrap: false,
+  })
+  const group = await replicate(host, {
+    group: 'g',
+    consensus: raft(),
+    voters: ['a'],
+    isNew: true,
+    ...counter,
+  })
   await group.add(1)
   await expect(
     group.replica.changeMembership({ voters: ['a', 'b'] }, { timeoutMs: 100 }),

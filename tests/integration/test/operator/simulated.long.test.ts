@@ -24,8 +24,15 @@ test('a host whose only replica was closing while its disk hung takes replicas a
 test('a host whose replica of the map was closing during a disk pause takes the map again', () =>
   operateKeys(inSimulator, 'raft', withDiskFaults(scheduleOf(329_221_461, INCIDENTS))))
 
-test.each(algorithms())('the schedule of seed 104516726 creates no second %s cluster', (algorithm) =>
-  operateKeys(inSimulator, algorithm, withDiskFaults(withSilentLoss(scheduleOf(104_516_726, INCIDENTS)))))
+test.each(algorithms())(
+  'the schedule of seed 104516726 creates no second %s cluster',
+  (algorithm) =>
+    operateKeys(
+      inSimulator,
+      algorithm,
+      withDiskFaults(withSilentLoss(scheduleOf(104_516_726, INCIDENTS))),
+    ),
+)
 
 test('a host that rejoins with wrong peers before the first map snapshot gets the same map', () =>
   operateKeys(inSimulator, 'paxos', scheduleOf(29, INCIDENTS)))

@@ -48,7 +48,10 @@ function groupOf(consensus: ConsensusFactory, voters: readonly string[] = VOTERS
   }
   const start = async (...ids: readonly string[]): Promise<void> => {
     for (const id of ids) {
-      world.options = { storage: storageOf(id), bootstrap: voters.length > 2 || !(id in world.hosts) }
+      world.options = {
+        storage: storageOf(id),
+        bootstrap: voters.length > 2 || !(id in world.hosts),
+      }
       await world.start([id], voters)
     }
   }

@@ -23,7 +23,15 @@ const codeOf = async (running: Promise<CommandResult>): Promise<number> => (awai
 beforeAll(async () => {
   hosts = await servedHosts()
   await guideCertificates(hosts.directory)
-  a = await hosts.serveFirst('--id', 'a', '--cluster', 'orders', '--shards', '2', ...certificate('a'))
+  a = await hosts.serveFirst(
+    '--id',
+    'a',
+    '--cluster',
+    'orders',
+    '--shards',
+    '2',
+    ...certificate('a'),
+  )
 })
 afterAll(() => hosts.remove())
 

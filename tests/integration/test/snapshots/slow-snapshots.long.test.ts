@@ -78,6 +78,7 @@ test.each([
         consensus: raft({ electionTimeoutMs: 15_000, heartbeatIntervalMs: 5_000 }),
         stateMachine: durableOf(2 * chunkBytes, () => copies++),
         members: { voters: ['a'], learners: ['b'] },
+        isNew: true,
         snapshots: { keepEntries: 0, everyEntries: 10 },
       })
     return Promise.all(Array.from({ length: groups }, open))
@@ -117,6 +118,7 @@ test.each<[string, ConsensusFactory]>([
         consensus,
         stateMachine: listMachine(),
         members: { voters: ['a', 'b', 'c'] },
+        isNew: true,
         snapshots: { keepEntries: 0 },
       })
     return Promise.all(Array.from({ length: GROUPS }, open))
@@ -161,6 +163,7 @@ describe.each<[string, ConsensusFactory]>([
         consensus,
         stateMachine: machine(),
         members: { voters: ['a', 'b', 'c'] },
+        isNew: true,
         snapshots: { keepEntries: 0, everyEntries },
       })
     }
@@ -243,6 +246,7 @@ describe.each<[string, ConsensusFactory]>([
         consensus,
         stateMachine: { ...listMachine(), snapshot: () => [new Uint8Array(2 * CHUNK_BYTES)] },
         members: { voters: ['a', 'b', 'c'] },
+        isNew: true,
         snapshots: { keepEntries: 0, everyEntries: id === 'c' ? 4 : 1_000 },
       })
       return { host, replica }

@@ -2,7 +2,11 @@
 import { createRandom, silentLogger } from '../../../../packages/core/src/index.ts'
 import type { Clock, Transport } from '../../../../packages/core/src/index.ts'
 import { createHost, prometheusMetrics } from '../../../../packages/runtime/src/index.ts'
-import type { Host, HostOptions, PrometheusMetrics } from '../../../../packages/runtime/src/index.ts'
+import type {
+  Host,
+  HostOptions,
+  PrometheusMetrics,
+} from '../../../../packages/runtime/src/index.ts'
 import { memoryStorage } from '../../../../packages/storage-memory/src/index.ts'
 import { memoryNetwork } from '../../../../packages/transport-memory/src/index.ts'
 import { ManualClock } from '../time/manual-clock.ts'

@@ -15,6 +15,7 @@ it.each<[string, MembershipTarget]>([
     seed: 1,
     hosts: HOSTS,
     groups: ['g'],
+    mayBootstrap: () => false,
     async program(host) {
       const members = first.voters.includes(host.id) ? first : undefined
       await host.createReplica({
@@ -22,6 +23,7 @@ it.each<[string, MembershipTarget]>([
         consensus: raft(),
         stateMachine: registerMap(),
         members,
+        isNew: members !== undefined,
       })
     },
   })
