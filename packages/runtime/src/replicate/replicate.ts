@@ -184,7 +184,7 @@ export interface GroupMethods<State> {
    *
    * @throws `TIMEOUT` if the host does not respond at `address`, or no majority responds. The members
    *   are unchanged.
-   * @throws `INVALID_MEMBERSHIP` if the new host lacks a member's address, or leads a group of its own.
+   * @throws `INVALID_MEMBERSHIP` if the new host lacks a member's address, or has a separate group of this name.
    * @throws `NOT_SUPPORTED` if a connected member runs release 0.3.0 or earlier.
    * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
    *

@@ -1,7 +1,9 @@
 // Replicas whose quorum options differ exchange no consensus messages, and name the difference.
 import type { ConsensusFactory } from '@quorate/core'
+import { createKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
 import { replicate, switchable } from '@quorate/runtime'
 import { afterEach, expect, test } from 'vitest'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
@@ -63,4 +65,20 @@ test('only the current algorithm counts, so hosts can prepare a change one at a 
   await world.stop(['c'])
   await start(['c'], switchable(paxos(), raft()))
   await expect(add('c')).rejects.toThrow('commitSlack: 1')
+})
+
+test('a host of a store with other quorums is left out, and its health names the difference', async () => {
+  world = new ManualHosts(raft())
+  for (const id of VOTERS) await world.host(id)
+  const partitioner = hashRing({ members: VOTERS, shards: 2, replicas: 3 })
+  const opened = VOTERS.map((id) =>
+    createKv({ host: world.hosts[id]!, partitioner, consensus: id === 'c' ? slack : raft() }),
+  )
+  const stores = await world.run(Promise.all(opened))
+  await world.run(stores[0]!.put('key', 'value'))
+  await world.clock.advance(3_000)
+  const refused = world.hosts['c']!
+  expect(refused.health().reasons[0]?.message).toContain('host c with raft({ commitSlack: 1 })')
+  expect(refused.replicas().map((replica) => replica.consensus().commitIndex)).toEqual([0, 0])
+  await world.run(Promise.all(stores.map((store) => store.close())))
 })
