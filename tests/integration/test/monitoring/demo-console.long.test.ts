@@ -181,6 +181,11 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect((await stores('get')).code).toBe(3)
   })
 
+  it("does not pass on a host's keep-alive timeout, which is longer than its own", async () => {
+    const { headers } = await fetch(`${origin}/livez`)
+    expect([null, 'timeout=5']).toContain(headers.get('keep-alive'))
+  })
+
   it('saves a blob under the last segment of its name', async () => {
     await visit(page, 'Blobs')
     const [download] = await Promise.all([

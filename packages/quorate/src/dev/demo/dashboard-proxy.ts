@@ -94,6 +94,8 @@ async function forward(
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       request.pipe(sent.on('response', resolve).on('error', reject))
     })
+    // The host keeps idle connections for longer than this server, so a client would reuse one that is closing.
+    delete answer.headers['keep-alive']
     await pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers))
   } finally {
     clearInterval(watchdog)
