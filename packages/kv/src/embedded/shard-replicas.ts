@@ -6,7 +6,7 @@ import {
   logWindowBytes,
 } from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
-import { QuorateError, defaultLimits } from '@quorate/core'
+import { QuorateError, defaultLimits, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, ShardId } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
 import type { SnapshotPolicy } from '@quorate/runtime'
@@ -139,7 +139,21 @@ export class ShardReplicas {
     shard: ShardId,
     members?: readonly NodeId[],
     isSplitOff = false,
-  ): Promise<void> => this.#start(this.#identity.consensus, shard, members, isSplitOff)
+  ): Promise<void> =>
+    this.#start(this.#identity.consensus, shard, members, isSplitOff).catch((error: unknown) =>
+      this.#failToStart(shard, error),
+    )
+
+  /** Stops the store if a shard's database and log differ in age, and no other host could replace the replica. */
+  #failToStart(shard: ShardId, error: unknown): never {
+    const { host, routes } = this.#store
+    const isAlone = routes.all[shard]?.members.join() === host.id
+    if (isAlone && isQuorateError(error, 'STORAGE_CORRUPT')) {
+      const age = error.details['database']
+      if (age === 'outdated' || age === 'ahead') this.#identity.halt(error)
+    }
+    throw error
+  }
 
   /**
    * Starts a stored replica before this host knows the shard map.

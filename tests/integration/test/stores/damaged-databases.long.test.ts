@@ -1,5 +1,13 @@
 // A start or a recovery refuses a database that is incomplete, damaged or of another age than its log, and keeps its data.
-import { cpSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { createCluster, defineStore, hostStore, operate, recoverCluster } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
@@ -58,8 +66,8 @@ function ofOpenStore(option: 'state' | 'records'): Assembly {
 /** Opens a database as docs/operate/on-disk-state.md does. */
 function levelIn(data: string): ClassicLevel {
   const directory = join(data, 'level')
-  const files = readdirSync(data).includes('level') ? readdirSync(directory) : []
-  const createIfMissing = !files.some((file) => /\.(ldb|log)$/.test(file))
+  mkdirSync(directory, { recursive: true })
+  const createIfMissing = !readdirSync(directory).some((file) => /\.(ldb|log)$/.test(file))
   return new ClassicLevel(directory, { createIfMissing })
 }
 
@@ -132,7 +140,7 @@ describe.each(Object.entries(ASSEMBLIES))('%s', (_, assembly) => {
   async function prepared() {
     const { path } = temporaryDirectory()
     const [data, old] = [join(path, 'data'), join(path, 'old')]
-    cpSync(temporaryDirectory().path, data, { recursive: true })
+    mkdirSync(data)
     await assembly.write(data)
     cpSync(data, old, { recursive: true })
     await assembly.write(data)
@@ -165,10 +173,11 @@ describe.each(Object.entries(ASSEMBLIES))('%s', (_, assembly) => {
     await expectRefusals(data, 'lost-disk.md')
   })
 
-  test('a recovery refuses a database that is older than its log, missing or foreign', async () => {
+  test('a database that is older than its log, missing or foreign is refused', async () => {
     const { data, old, level } = await prepared()
     replace(level, join(old, assembly.level))
     await expect(assembly.recover(data)).rejects.toThrow('the database is older than the log')
+    await expect(assembly.write(data)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
     const other = temporaryDirectory().path
     await assembly.write(other)
     replace(level, join(other, assembly.level))
