@@ -29,6 +29,7 @@ const wrappers: ReadonlySet<string> = new Set([
   'packages/core/src/shared.ts',
   'packages/core/src/volume-space.ts',
   'packages/core/src/watchdog.ts',
+  'packages/runtime/src/disk/database-files.ts',
   'packages/runtime/src/disk/free-space.ts',
   'packages/kv/src/transactions/async-context.ts',
 ])

@@ -26,7 +26,8 @@ interface Response extends Emitter {
   readonly headersSent?: boolean
   setHeader?(name: string, value: string): unknown
 }
-interface NodeServer extends Omit<OperatedServer, 'prependListener'> {
+interface NodeServer extends Omit<OperatedServer, 'prependListener' | 'listenerCount'> {
+  listenerCount?(event: string): number
   prependListener?(event: string, listener: (...values: never[]) => void): unknown
   on?(event: 'newListener', listener: (event: string) => void): unknown
 }

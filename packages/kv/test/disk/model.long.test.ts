@@ -4,6 +4,7 @@ import { deepStrictEqual, rejects } from 'node:assert'
 import { crc32c, createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { kvLimits } from '../../src/index.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { KvCommand, Op } from '../../src/machine/command.ts'
 import { ALL_KEYS } from '../../src/machine/key-range.ts'
@@ -186,8 +187,10 @@ const HEADER = {
   sessions: [],
 }
 
+/** Some keys have the largest length, and consist of bytes that database keys escape. */
 function keyOf(number: number): string {
-  return `key ${String(number).padStart(5, '0')}`
+  const key = `key ${String(number).padStart(5, '0')}`
+  return number % 97 === 0 ? key.padEnd(kvLimits.keyBytesMax, '\0"}') : key
 }
 
 test.each(SEEDS)('a shard on disk does what one in memory does, KV_DISK_SEED=%i', async (seed) => {

@@ -30,6 +30,8 @@ const TEXTS = [
   '7',
   '0',
 ]
+/** The longest key, user name and idempotency key, of a character that JSON escapes as six. */
+const LONGEST = '\u0002'.repeat(1_024)
 
 interface State {
   count: number
@@ -140,7 +142,7 @@ class Run {
 
   async run(): Promise<void> {
     const twins = this.#twins
-    for (const user of [undefined, 'kim', 'lou']) {
+    for (const user of [undefined, 'kim', 'lou', LONGEST]) {
       const response = await this.#request({ type: 'open', nonce: 1, user })
       this.#callers.push({ user, session: (JSON.parse(response) as { value: string }).value })
     }
@@ -204,15 +206,18 @@ class Run {
   }
 
   #call(name: string, ...args: unknown[]): Promise<string> {
-    const caller = this.#pick(this.#callers)
+    const usual = this.#pick(this.#callers.slice(0, -1))
+    const digit = this.#random.below(5) === 0 ? String(this.#random.below(10)) : undefined
+    const key = this.#key()
+    const caller = key === LONGEST ? this.#callers.at(-1)! : usual
     return this.#request({
       type: 'call',
       ...caller,
       ...(caller.user !== undefined && { bytesMax: 3e6 }),
-      ...(this.#random.below(5) === 0 && { idempotencyKey: String(this.#random.below(10)) }),
+      idempotencyKey: key === LONGEST ? digit?.padEnd(LONGEST.length, LONGEST) : digit,
       seq: ++this.#seq,
       floor: this.#seq,
-      key: this.#key(),
+      key,
       name,
       args,
     })
@@ -292,7 +297,7 @@ class Run {
     twins.equal(({ tree, callers }) => [
       tree.footprint,
       callers.receiptBytes,
-      ...['kim', 'lou', null].map((user) => callers.bytesOf(user)),
+      ...['kim', 'lou', LONGEST, null].map((user) => callers.bytesOf(user)),
     ])
     twins.equal(({ records, timers }) => [
       records.failed.size,
@@ -320,7 +325,7 @@ class Run {
 
   #key(): string {
     const n = this.#random.below(this.#random.below(4) === 0 ? 20 : KEYS)
-    if (n < TEXTS.length) return TEXTS[n]!
+    if (n <= TEXTS.length) return TEXTS[n] ?? LONGEST
     return n % 3 === 0 ? `${n}` : `${n % 7 === 1 ? TEXTS[n % TEXTS.length] : 'key'}/${n}`
   }
 
