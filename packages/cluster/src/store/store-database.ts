@@ -191,7 +191,8 @@ export class StoreDatabase {
     await this.ready
     if (this.isLeaving) return undefined
     const state = await this.#database.open(this.#prefix, shard, program)
-    const { host } = this.#cluster
+    const { host, localSets } = this.#cluster
+    state.allowsSessionRows = localSets.followFeature('session-rows')
     state.isSpaceLow = () =>
       this.isLow || host.health().reasons.some(({ code }) => code === 'SPACE_LOW')
     return state

@@ -8,7 +8,9 @@ import { sortable } from './key-encoding.ts'
 
 /** The format of release 0.1.0. */
 export const PAGES_FORMAT = 1
-const FORMAT = 2
+const TABLES_FORMAT = 2
+/** The format of a custom store's shard whose sessions are rows. Release 0.8.0 refuses it. */
+export const SESSION_ROWS_FORMAT = 3
 /** No shard gets to this generation by counting. */
 const UNREACHED = 2 ** 47
 /** Follows every letter and digit. */
@@ -26,6 +28,7 @@ export interface Generation {
 
 /** What the last commit has saved. */
 export interface Root {
+  readonly format: number
   /** `undefined`: the state has the page format of release 0.1.0. */
   readonly generation: Generation | undefined
   /** The bytes that the commit was given. */
@@ -229,9 +232,14 @@ export class Records {
   }
 
   /** Begins to write a batch together with a new root. Earlier generations are deleted afterwards. */
-  commit(generation: Generation, batch: Batch, state: Uint8Array): void {
+  commit(
+    generation: Generation,
+    batch: Batch,
+    state: Uint8Array,
+    format: number = TABLES_FORMAT,
+  ): void {
     const root = new ByteWriter(state.length + 32)
-    root.uint8(FORMAT)
+    root.uint8(format)
     root.varint(generation.id)
     root.varint(generation.batches + 1)
     root.raw(state)
@@ -270,9 +278,9 @@ export class Records {
 
   async #readRoot(state: ByteReader): Promise<Root> {
     const format = state.uint8()
-    if (format === PAGES_FORMAT) return { generation: undefined, state }
-    if (format !== FORMAT) {
-      const message = `unsupported database format ${format}; this release reads formats up to ${FORMAT}: install the release that wrote it`
+    if (format === PAGES_FORMAT) return { format, generation: undefined, state }
+    if (format !== TABLES_FORMAT && format !== SESSION_ROWS_FORMAT) {
+      const message = `unsupported database format ${format}; this release reads formats up to ${SESSION_ROWS_FORMAT}: install the release that wrote it`
       throw new QuorateError('NOT_SUPPORTED', message)
     }
     const generation = this.#generation(state.varint(), state.varint())
@@ -281,7 +289,7 @@ export class Records {
     if (markers.join() !== expected.join())
       throw damaged(this.#rootKey, 'does not match the written batches')
     for (const marker of markers) this.read(marker)
-    return { generation, state }
+    return { format, generation, state }
   }
 
   /** Damage to this record must not keep a shard from the host: no state needs it, and the next write replaces it. */

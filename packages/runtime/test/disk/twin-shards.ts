@@ -29,6 +29,7 @@ export const textsOf = (lines: readonly Uint8Array[]): string[] =>
 
 export class TwinShards {
   nowMs = 1e12
+  allowsSessionRows = true
   memory!: ProgramMachine
   disk!: ProgramMachine
   database: FakeDatabase = new FakeDatabase()
@@ -110,6 +111,7 @@ export class TwinShards {
   async #openDisk(program: Program): Promise<void> {
     const records = Object.assign(RecordDatabase.of(this.database), { cacheBytes: CACHE_BYTES })
     this.#state = await records.open('s1', 0, program)
+    this.#state.allowsSessionRows = () => this.allowsSessionRows
     const machine = (this.disk = this.#machineOf(program, 1, this.#state))
     const outer: Restorable = {
       progress: { json: null, pages: this.#state.newPages() },

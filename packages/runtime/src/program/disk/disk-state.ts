@@ -2,17 +2,19 @@
 //
 // Changes are buffered in memory until a commit writes them to the database. Each commit also
 // writes the root. The root is a single value that holds the index of the last applied log entry,
-// and the parts of the state whose size is bounded, such as the client sessions.
+// and the parts of the state that are small. The client sessions are rows too, but stay in the
+// root until every host runs a release that can read such rows.
 //
 // The records are stored in a set of tables called a generation, and the root names the current
 // generation. Restoring a snapshot fills a new generation.
 //
 // A restore from a backup begins with an upload: the backup is sent through the log in pieces
 // called pages, which are kept in the database. Each upload gets a higher number than the last.
-import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { ByteWriter, assert, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
 import { Garbage } from '../../disk/garbage.ts'
+import { SESSION_ROWS_FORMAT } from '../../disk/records.ts'
 import type { Generation, Records, Root } from '../../disk/records.ts'
 import { encodeTree } from '../../json/snapshot.ts'
 import { Tree } from '../../json/tree.ts'
@@ -20,6 +22,7 @@ import type { TreeSizes } from '../../json/tree.ts'
 import { isPromise } from '../../time/waiting.ts'
 import type { Program } from '../program.ts'
 import type { ProgramMachine } from '../state/machine.ts'
+import type { SavedSessions } from '../state/sessions.ts'
 import type { Restorable, StagedPages, StateStorage } from '../state/state-storage.ts'
 import { TimersAndTasks } from '../store/tasks/task-index.ts'
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
@@ -28,6 +31,7 @@ import { DiskMembers } from './disk-members.ts'
 import { DiskPages, deletePages } from './disk-pages.ts'
 import { DiskRecords } from './disk-records.ts'
 import type { SavedRecords } from './disk-records.ts'
+import { DiskSessions } from './disk-sessions.ts'
 import { BUFFERED_BYTES_MAX, fillTables } from './fill-tables.ts'
 import type { DiskParts } from './fill-tables.ts'
 
@@ -79,12 +83,16 @@ export class DiskState implements StateStorage {
    * when compaction frees only a little space.
    */
   isSpaceLow: () => boolean = () => false
+  /** Whether all hosts have the feature `session-rows`, so that no host is about to be rolled back. */
+  allowsSessionRows: () => boolean = () => false
   readonly #storage: Records
   readonly #context: StateContext
   #root: Root | undefined
   readonly #saved: Saved | undefined
   /** Set while `start` loads the generation that the stored root names. */
   #opening: { readonly generation: Generation; readonly saved: Saved } | undefined
+  /** `undefined` while the sessions are stored in the root. */
+  #sessions: DiskSessions | undefined
   #machine!: ProgramMachine
   #outer!: Restorable
   /**
@@ -133,13 +141,17 @@ export class DiskState implements StateStorage {
   async start(machine: ProgramMachine, outer: Restorable): Promise<DurableStateMachine> {
     this.#machine = machine
     this.#outer = outer
-    const { generation, state } = this.#root ?? {}
+    const { format, generation, state } = this.#root ?? {}
     this.#root = undefined
     const saved = this.#saved
     if (generation !== undefined && state !== undefined && saved !== undefined) {
       this.#opening = { generation, saved }
       await machine.restore([state.bytes()])
       this.#opening = undefined
+      if (format === SESSION_ROWS_FORMAT) {
+        this.#sessions = await DiskSessions.load(this.#records.members, machine.sessions.opened)
+        machine.sessions = this.#sessions.sessions
+      }
       machine.tree.sizes = saved.sizes
       outer.progress = { json: saved.restore, pages: new DiskPages(this.#storage, ...saved.pages) }
       this.#lastPages = Math.max(this.#lastPages, saved.pages[0])
@@ -342,14 +354,25 @@ export class DiskState implements StateStorage {
     const { members } = records
     const garbage = this.#garbage
     garbage.saved(0)
-    const root = this.#encodeRoot(index)
-    this.#storage.commit(members.generation, members.save(), root)
+    const root = this.#encodeRoot(index, this.#saveSessions(members))
+    const format = this.#sessions && SESSION_ROWS_FORMAT
+    this.#storage.commit(members.generation, members.save(), root, format)
     this.#deleteUnused(members)
     if (garbage.isLarge || (garbage.exists && this.isSpaceLow())) garbage.compact(this.#storage)
     records.trim()
   }
 
-  #encodeRoot(index: LogIndex): Uint8Array {
+  /** Writes the changed sessions as rows if it may, and returns what the root must hold of the sessions. */
+  #saveSessions(members: DiskMembers): SavedSessions {
+    const { sessions } = this.#machine
+    if (this.#sessions === undefined && !this.allowsSessionRows()) return sessions.save()
+    if (this.#sessions?.members !== members) this.#sessions = new DiskSessions(members, sessions)
+    assert(this.#sessions.sessions === sessions, 'sessions are replaced only with their generation')
+    this.#sessions.save()
+    return { opened: sessions.opened, list: [] }
+  }
+
+  #encodeRoot(index: LogIndex, sessions: SavedSessions): Uint8Array {
     const [machine, records] = [this.#machine, this.#records]
     const saved: Saved = {
       index,
@@ -361,7 +384,7 @@ export class DiskState implements StateStorage {
       sizes: machine.tree.sizes,
       peakFootprint: this.#garbage.peakBytes,
     }
-    const members = machine.snapshotMembers()
+    const members = machine.snapshotMembers(sessions)
     const rest = { ...members, state: members['state'] && {} }
     const lines = [...new Tree().captured((capture) => encodeTree(capture, rest))]
     const writer = new ByteWriter(4_096)

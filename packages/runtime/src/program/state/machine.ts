@@ -367,9 +367,8 @@ export class ProgramMachine implements StateMachine {
   }
 
   /** Returns the top-level object of a snapshot. It refers to the live state, and is not a copy. */
-  snapshotMembers(): Container {
+  snapshotMembers(sessions: SavedSessions = this.sessions.save()): Container {
     const { ledger, tree, state, handover } = this
-    const sessions = this.sessions.save()
     if (ledger === undefined && handover === undefined)
       return { format: 1, sessions, state: sessions.opened > 0 ? state : null }
     const format = this.form.snapshotFormat

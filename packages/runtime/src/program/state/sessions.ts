@@ -54,15 +54,20 @@ interface Session {
   readonly responses: Map<number, Stored>
 }
 
+/** One session in a snapshot or a database row. */
+export type SavedSession = readonly [id: string, floor: number, responses: [number, string][]]
+
 /** The sessions in a snapshot. */
 export interface SavedSessions {
   readonly opened: number
-  readonly list: readonly (readonly [id: string, floor: number, responses: [number, string][]])[]
+  readonly list: readonly SavedSession[]
 }
 
 export class Sessions {
   /** How many sessions were ever opened. */
   opened: number
+  /** Called when a session is opened, used or ended. */
+  onChange: ((id: string) => void) | undefined
   /** The sessions by id, least recently used first. */
   readonly #sessions = new Map<string, Session>()
   /**
@@ -75,12 +80,28 @@ export class Sessions {
 
   constructor({ opened, list }: SavedSessions = { opened: 0, list: [] }) {
     this.opened = opened
-    for (const [id, floor, responses] of list) {
-      const stored = new Map(responses.map(([seq, response]) => [seq, toStored(response)]))
-      this.#sessions.set(id, { floor, responses: stored })
-      for (const [, response] of responses) this.#length += response.length
-      this.#count += responses.length
-    }
+    for (const session of list) this.adopt(session)
+  }
+
+  /** Adds a saved session, as the most recently used. */
+  adopt([id, floor, responses]: SavedSession): void {
+    const stored = new Map(responses.map(([seq, response]) => [seq, toStored(response)]))
+    this.#sessions.set(id, { floor, responses: stored })
+    for (const [, response] of responses) this.#length += response.length
+    this.#count += responses.length
+  }
+
+  /** Makes an existing session the most recently used. */
+  moveToEnd(id: string): void {
+    const session = this.#sessions.get(id) as Session
+    this.#sessions.delete(id)
+    this.#sessions.set(id, session)
+    this.#newest = session
+  }
+
+  /** The ids of the sessions, least recently used first. */
+  ids(): Iterable<string> {
+    return this.#sessions.keys()
   }
 
   /**
@@ -93,6 +114,7 @@ export class Sessions {
     const id = `${++this.opened}-${nonce}`
     this.#sessions.set(id, { floor: 0, responses: new Map() })
     this.#newest = undefined
+    this.onChange?.(id)
     this.#evict()
     return id
   }
@@ -119,11 +141,8 @@ export class Sessions {
   once(id: string, seq: number, floor: number, run: () => string): string | undefined {
     const session = this.#sessions.get(id)
     if (session === undefined || seq < session.floor) return undefined
-    if (session !== this.#newest) {
-      this.#sessions.delete(id)
-      this.#sessions.set(id, session)
-      this.#newest = session
-    }
+    if (session !== this.#newest) this.moveToEnd(id)
+    this.onChange?.(id)
     session.floor = Math.max(session.floor, floor)
     this.#dropResponses(session, session.floor)
     let response = textOf(session.responses.get(seq))
@@ -173,12 +192,14 @@ export class Sessions {
    * the snapshot then evicts the same sessions as the other replicas.
    */
   save(): SavedSessions {
-    const list: SavedSessions['list'] = [...this.#sessions].map(([id, { floor, responses }]) => [
-      id,
-      floor,
-      Array.from(responses, toSaved),
-    ])
+    const list = Array.from(this.ids(), (id) => this.saveOne(id) as SavedSession)
     return { opened: this.opened, list }
+  }
+
+  /** Returns `undefined` if the session has ended. */
+  saveOne(id: string): SavedSession | undefined {
+    const session = this.#sessions.get(id)
+    return session && [id, session.floor, Array.from(session.responses, toSaved)]
   }
 
   /**
@@ -202,6 +223,7 @@ export class Sessions {
   #end(id: string = this.#sessions.keys().next().value as string): void {
     this.#dropResponses(this.#sessions.get(id) as Session, Infinity)
     this.#sessions.delete(id)
+    this.onChange?.(id)
   }
 }
 
