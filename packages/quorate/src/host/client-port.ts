@@ -68,7 +68,14 @@ export async function openClientPort(
     refusal === undefined ? accessRule(tls, clientAuth) : loopbackUntilUsers(kv.access, refusal)
   const guards = { signIn, access, tls: tls && clientTls(tls, clientAuth) }
   const full =
-    measured && hostHttp(parts, { ...guards, measured, names, storage: chosenStorage(options) })
+    measured &&
+    hostHttp(parts, {
+      ...guards,
+      measured,
+      names,
+      storage: chosenStorage(options),
+      replaceAfterMs: options.kv?.managed?.replaceAfterMs,
+    })
   const http = full ?? createJoinHttp({ ...guards, directory, users: kv.access })
   credentials.onChange((next) => {
     if (next.tls && 'setSecureContext' in http)

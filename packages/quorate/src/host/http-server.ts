@@ -17,6 +17,7 @@ interface HttpSettings {
   readonly names: readonly string[]
   /** The storage's name on the dashboard. */
   readonly storage: string
+  readonly replaceAfterMs: number | undefined
   readonly tls: TlsOptions | undefined
   readonly access: Access
 }
@@ -24,7 +25,7 @@ interface HttpSettings {
 /** The API, dashboard, probes and metrics. The server does not listen yet. */
 export function hostHttp(
   { host, kv, blobs, consensus, layout, directory, topics, stores, open, failure }: HostParts,
-  { signIn, measured, names, storage, tls, access }: HttpSettings,
+  { signIn, measured, names, storage, replaceAfterMs, tls, access }: HttpSettings,
 ): ReturnType<typeof createHttp> & { readonly recorder: Recorder } {
   const choice = { consensus: layout?.plan.consensus ?? consensus.name, storage }
   const { close, recorder, ...forConsole } = openConsole({
@@ -32,6 +33,7 @@ export function hostHttp(
     kv,
     topics,
     activity: measured.activity,
+    replaceAfterMs,
     ...choice,
   })
   open.push({ close })

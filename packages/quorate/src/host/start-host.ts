@@ -145,19 +145,13 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     await stores.checkDefinitions(host, kv, signal)
     const served = await services.start({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
-    else if (layout?.placing === 'background' || (directory && isJoining(kv)))
-      open.push(joinInBackground(host, kv))
+    else if (layout?.placing === 'background') open.push(joinInBackground(host, kv))
     return { ...parts, directory, ...served }
   } catch (error) {
     // The first failure is the one to report; what closing adds has the same cause.
     await closeAll(open).catch(() => undefined)
     throw error
   }
-}
-
-/** Whether the disk was empty and has not created a cluster, even if its options name no other host. */
-function isJoining({ identity }: HostedKv): boolean {
-  return ['new', 'joining'].includes(identity.status().state)
 }
 
 /** Passes the address table to the transport, unless the command has made the transport from it or its peers are fixed. */

@@ -2,8 +2,6 @@
 // one, and an IPv6 address needs brackets.
 import { shownAddress } from '@quorate/core/internal'
 
-export { isLoopback } from '@quorate/core/internal'
-
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
 
 /** Whether a host that is bound to it accepts connections at every address of its machine. */
