@@ -5,8 +5,10 @@ import { PREVIOUS, hasReleases, releasedFile, releasedFiles } from '../release/r
 import { main } from '../setup.mjs'
 
 const MANUAL = /^(?:README|packages\/[^/]+\/README|docs\/(?!adr\/|internals\/).+)\.md$/
-/** A fixed port may be taken, and Node 20 has no SQLite driver. Programs with either are only compiled. */
-const NEEDS_MORE = /127\.0\.0\.1:\d|sqliteStorage\(/
+/**
+ * A program with a fixed address is only compiled, because that address belongs to something else. So is one that needs a SQLite driver.
+ */
+const NEEDS_MORE = /\b\d+\.\d+\.\d+\.\d+:\d|localhost:\d|sqliteStorage\(/
 
 /**
  * The programs that must change for the next release, each with its upgrade step from the changelog. Empty the list after a release.
