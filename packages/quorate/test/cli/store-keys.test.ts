@@ -109,9 +109,9 @@ it('a call without a valid key, and a listing of another kind of store, are refu
   expect((await http('/v1/store-keys/other')).status).toBe(404)
 })
 
-it('a store with initial gets a string key, and still accepts bytes and long keys', async () => {
+it('a store with initial gets a string key, accepts bytes, and refuses a long key', async () => {
   expect(await json('/v1/stores/plain/echo?key=a', post)).toEqual({ value: 'a' })
   expect(await quorate('stores call plain echo --key a')).toBe('"a"')
-  for (const key of [Uint8Array.of(255), 'x'.repeat(2_000)])
-    expect(await store.use(plain).key(key).echo()).toBeUndefined()
+  expect(await store.use(plain).key(Uint8Array.of(255)).echo()).toBeUndefined()
+  expect(() => store.use(plain).key('x'.repeat(2_000))).toThrow('at most 1024 bytes')
 })
