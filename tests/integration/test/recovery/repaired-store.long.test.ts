@@ -81,8 +81,11 @@ describe('a host on a repaired store', () => {
     const partitioner = hashRing({ members, shards: 1, replicas: 3 })
     const start = async (id: NodeId) =>
       createKv({ host: await cluster.start(id), consensus, partitioner })
+    const [c, ...before] = await Promise.all([start('c'), start('a'), start('b')])
+    await c.put('k', 'old', patient)
+    await c.close()
+    await cluster.stop('c')
     // Only a and b have the write, and b forgets it.
-    const before = await Promise.all([start('a'), start('b')])
     await before[0].put('k', 'v', patient)
     for (const kv of before) await kv.close()
     for (const id of ['a', 'b']) await cluster.stop(id)
