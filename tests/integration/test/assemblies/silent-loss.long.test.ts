@@ -31,6 +31,7 @@ scenario(
     await Promise.all(others.map(({ id }) => leaveHalfOpen(id, a)))
     const [b] = await Promise.all([hosts.start('b'), hosts.start('c')])
     await expect(b.set('second', { timeoutMs: 4_000 })).rejects.toThrow()
-    await eventually(() => b.log.some((line) => /still connected|lost its data/.test(line)))
+    if (hosts.assembly === 'replicate') expect(b.host.health().pendingGroups).toHaveLength(1)
+    else await eventually(() => b.log.some((line) => /still connected|lost its data/.test(line)))
   },
 )

@@ -54,7 +54,7 @@ export async function servedHosts(): Promise<ServedHosts> {
       },
     }
   }
-  return {
+  const hosts: ServedHosts = {
     directory,
     adopt,
     async serve(...args) {
@@ -71,9 +71,10 @@ export async function servedHosts(): Promise<ServedHosts> {
       return adopt(child)
     },
     async serveFirst(...args) {
-      await (await this.serve(...args)).stop()
-      return this.serve(...args, '--no-bootstrap')
+      await (await hosts.serve(...args)).stop()
+      return hosts.serve(...args, '--no-bootstrap')
     },
     remove: () => temporary.remove(),
   }
+  return hosts
 }
