@@ -28,7 +28,7 @@ test('every write of blob metadata is refused, and changes no other key', async 
     () => kv.atomically((tx) => tx.delete(key)),
   ]
   for (const write of writes)
-    await expect(write(), String(write)).rejects.toMatchObject({
+    await expect(write()).rejects.toMatchObject({
       code: 'INVALID_ARGUMENT',
       details: { reason: 'blob-metadata' },
     })
