@@ -504,6 +504,8 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * The call is not atomic: it deletes up to 1,000 keys per step, `timeoutMs` applies to each step,
    * and a key that is written meanwhile may survive. Retrying is safe.
    *
+   * The metadata of a blob store is skipped, unless `prefix` begins with its `blobs/NAME/`.
+   *
    * @example
    * ```ts
    * const deleted = await kv.deleteRange({ prefix: 'cache/' })
