@@ -1,5 +1,5 @@
 // The guides for operators, word for word: three machines found a cluster, a fourth joins and leaves, the data is copied,
-// and certificates, a secret and users are added. Machines are addresses and directories of this one.
+// the secret is replaced, and certificates and users are added. Machines are addresses and directories of this one.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFile, copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
@@ -106,14 +106,22 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
   const [found = ''] = await blocksOf('get-started/run-a-cluster', 'sh', 'On several machines')
   const [check = '', serve = ''] = found.split('\n')
   for (const id of FOUNDERS) await writeFile(join(directory, id, 'quorate.yaml'), on(id, file))
+  for (const id of [...FOUNDERS, 'd']) {
+    await writeFile(join(directory, id, 'secret'), 'a-secret-of-16-bytes')
+    await writeFile(join(directory, id, 'admin-password'), PASSWORD)
+  }
   await type(check, 'a')
   const startAll = (): Promise<unknown> => Promise.all(FOUNDERS.map((id) => start(id, serve)))
   await startAll()
 
   environment['QUORATE_CONNECT'] = `ws://${NETWORK}1:7401`
+  environment['QUORATE_USER'] = 'root'
+  environment['QUORATE_PASSWORD_FILE'] = join(directory, 'a', 'admin-password')
+  await expect.poll(async () => (await fetch(`http://${NETWORK}1:7401/readyz`)).status).toBe(200)
   await type('quorate put before security')
+  await type('quorate token create root > d/admin.token\nquorate user add ada --no-password')
   const [grow = ''] = await blocksOf('operate/add-and-remove-hosts', 'sh', 'Add a host')
-  await start('d', grow.split('\n').find((line) => line.includes('--bind')) ?? '')
+  await start('d', grow.replaceAll('\\\n', '').split('\n').find((line) => line.includes('--bind')) ?? '')
   expect(await type('quorate members')).toMatch(/^d .*active/m)
   const [leave = ''] = await blocksOf('operate/add-and-remove-hosts', 'sh', 'Remove a host')
   await type(leave)
@@ -146,8 +154,7 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
     await copyFile(join(directory, 'secret'), join(own, 'secret'))
     for (const end of ['crt', 'key'])
       await copyFile(join(directory, `${id}.${end}`), join(own, `host.${end}`))
-    const added = `${settings}secret-file: /etc/quorate/secret\n`
-    await appendFile(join(own, 'quorate.yaml'), on(id, added))
+    await appendFile(join(own, 'quorate.yaml'), on(id, settings))
   }
   for (const id of FOUNDERS) await stop(id)
   await startAll()
@@ -155,6 +162,8 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
   const exported = on('a', clients)
   for (const [, name = '', value = ''] of exported.matchAll(/(QUORATE_\w+)=(\S+)/g))
     environment[name] = value.startsWith('wss:') ? value : join(directory, value)
+  delete environment['QUORATE_USER']
+  delete environment['QUORATE_PASSWORD_FILE']
   const shown = await type(users)
   const token = /q\S{30,}/.exec(shown)?.[0] ?? ''
   expect(await type(`QUORATE_TOKEN=${token} quorate scan orders/`)).toBe('')
