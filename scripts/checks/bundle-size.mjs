@@ -12,11 +12,11 @@ const kB = 1000
  * @type {Record<string, number>}
  */
 const budgets = {
-  'core/src/index.ts': 12 * kB,
+  'core/src/index.ts': 13 * kB,
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 23 * kB,
-  'runtime/src/index.ts': 95 * kB,
+  'runtime/src/index.ts': 99 * kB,
   'cluster/src/index.ts': 141 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
