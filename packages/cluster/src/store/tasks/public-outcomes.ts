@@ -41,6 +41,6 @@ export function checkOutcomeCommands(
     watch.seen.add(command)
     if (!Object.hasOwn(program.commands, command) || program.internal.includes(command)) continue
     const message = `end users can call "${command}", and so forge the outcome of a task: list it in the option internal`
-    watch.logger.warn({ store, command }, message)
+    watch.logger.warn({ alarm: 'outcome-command', store, command }, message)
   }
 }
