@@ -89,7 +89,14 @@ describe('a host on a repaired store', () => {
     await before[0].put('k', 'v', patient)
     for (const kv of before) await kv.close()
     for (const id of ['a', 'b']) await cluster.stop(id)
-    expect(salvage(cluster.disk('b'), ({ type }) => type === 'state')).toBe(1)
+    // Only the shard has entries.
+    let shard = -1
+    dumpStoreOn(cluster.disk('b'), '/data', ({ type, group }) => {
+      if (type === 'entry') shard = group
+    })
+    const isOfShard = ({ type, group }: DumpedRecord): boolean =>
+      type === 'state' && group === shard
+    expect(salvage(cluster.disk('b'), isOfShard)).toBe(1)
     await using b = await start('b')
     await using _c = await start('c')
     await expect(b.get('k', { timeoutMs: 2_000 })).rejects.toMatchObject({ code: 'TIMEOUT' })
