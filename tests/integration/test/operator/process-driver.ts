@@ -155,7 +155,7 @@ class ProcessDriver implements Driver {
 
   async backUp(through: readonly NodeId[]): Promise<Uint8Array> {
     const file = join(this.#directory, 'backup')
-    await this.#run(through, 'backup', file)
+    await this.#run(through, 'backup', file, '--yes')
     return readFile(file)
   }
 
