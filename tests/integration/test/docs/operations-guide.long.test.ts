@@ -121,7 +121,13 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
   await type('quorate put before security')
   await type('quorate token create root > d/admin.token\nquorate user add ada --no-password')
   const [grow = ''] = await blocksOf('operate/add-and-remove-hosts', 'sh', 'Add a host')
-  await start('d', grow.replaceAll('\\\n', '').split('\n').find((line) => line.includes('--bind')) ?? '')
+  await start(
+    'd',
+    grow
+      .replaceAll('\\\n', '')
+      .split('\n')
+      .find((line) => line.includes('--bind')) ?? '',
+  )
   expect(await type('quorate members')).toMatch(/^d .*active/m)
   const [leave = ''] = await blocksOf('operate/add-and-remove-hosts', 'sh', 'Remove a host')
   await type(leave)
