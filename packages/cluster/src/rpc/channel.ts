@@ -14,6 +14,7 @@ import { PROBE_EVERY_MS } from './host-probes.ts'
 import type { Probed } from './host-probes.ts'
 import { SendQueue } from './send-queue.ts'
 import type { Outgoing } from './send-queue.ts'
+import { SILENT_AFTER_MS } from './silence.ts'
 import { SLOW_BYTES_PER_MS } from './slow-line.ts'
 
 const HANDSHAKE_TIMEOUT_MS = 5_000
@@ -311,6 +312,18 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     this.#pending.add(pending)
     this.#monitor(pending, request.timeoutMs)
     this.#queue?.add(pending)
+  }
+
+  /** Whether a call has a request pending here, and nothing at all has arrived for a while since it was sent. */
+  hasIgnored({ unanswered }: Attempts): boolean {
+    const sinceMs = this.#context.clock.now() - SILENT_AFTER_MS
+    return (
+      this.#lastFrameMs <= sinceMs &&
+      unanswered.some((sent) => {
+        const pending = this.#pending.get(sent.id)
+        return pending === sent && pending.sentMs <= sinceMs
+      })
+    )
   }
 
   /** The same request of a call, if it is pending on this connection. */

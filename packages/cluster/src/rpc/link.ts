@@ -88,6 +88,17 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
     return this.#current?.isTransferring === true
   }
 
+  /**
+   * Whether an attempt should go through another host. A call may retry before its request is overdue, and so before
+   * the link counts as silent.
+   */
+  isStalledFor(attempts: Attempts | undefined): boolean {
+    if (!this.open || this.isTransferring) return false
+    return (
+      !this.isResponsive || (attempts !== undefined && this.#current?.hasIgnored(attempts) === true)
+    )
+  }
+
   /** The connection that gets new requests. */
   get current(): Probed | undefined {
     return this.#current

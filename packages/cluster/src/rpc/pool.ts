@@ -191,8 +191,8 @@ export class Pool<
   /** Sends a request to a host, through another host if it is not connected or its link has stalled. */
   send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void {
     const direct = this.linkTo(to)
-    if (direct?.open === true && !direct.isResponsive && !direct.isTransferring) {
-      const others = this.open.filter((link) => link.isResponsive)
+    if (direct?.isStalledFor(attempts) === true) {
+      const others = this.open.filter((link) => link !== direct && link.isResponsive)
       const detour = inTurn(others, this.#forwardTurn++)
       if (detour !== undefined) return detour.send(request, to, respond, attempts)
     }

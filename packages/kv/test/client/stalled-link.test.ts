@@ -2,34 +2,39 @@
 import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
-import { pass } from '@quorate/test-support/time/outcome'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 
-test('a put takes another host within its default timeout if the link to the leader stalls', async () => {
-  const ids = ['a', 'b', 'c']
-  const hosts = new StillHosts(...ids)
-  const { clock, network } = hosts
-  for (const id of ids) await hosts.host(id)
-  const stores = await Promise.all(ids.map((id) => hosts.store(id)))
-  const addresses = ids.map((id) => `clients:${id}`)
-  for (const [at, kv] of stores.entries())
-    await hosts.run(serveKv({ kv, listener: network.listener(addresses[at]!) }))
-  let stalled: string | undefined
-  const dialer: ClientDialer = {
-    async dial(address, handlers, options) {
-      const connection = await network.dialer().dial(address, handlers, options)
-      return {
-        close: (reason) => connection.close(reason),
-        send: (frame) => (address === stalled ? 'queued' : connection.send(frame)),
-      }
-    },
-  }
-  const client = await hosts.run(connect({ addresses, dialer, clock, random: createRandom(5) }))
-  await hosts.run(client.put('key', 'before'))
-  await pass(clock, 2_000, 10)
-  await hosts.run(client.put('key', 'directly'))
-  stalled = `clients:${stores[0]!.replica(0)!.consensus().leader}`
-  expect(addresses).toContain(stalled)
-  await hosts.run(client.put('key', 'forwarded'))
-})
+test.each([10_000, 60_000])(
+  'a put with a timeout of %i ms is forwarded soon if the link to the leader stalls',
+  async (timeoutMs) => {
+    const ids = ['a', 'b', 'c']
+    const hosts = new StillHosts(...ids)
+    const { clock, network } = hosts
+    for (const id of ids) await hosts.host(id)
+    const stores = await Promise.all(ids.map((id) => hosts.store(id)))
+    const addresses = ids.map((id) => `clients:${id}`)
+    for (const [at, kv] of stores.entries())
+      await hosts.run(serveKv({ kv, listener: network.listener(addresses[at]!) }))
+    let stalled: string | undefined
+    const dialer: ClientDialer = {
+      async dial(address, handlers, options) {
+        const connection = await network.dialer().dial(address, handlers, options)
+        return {
+          close: (reason) => connection.close(reason),
+          send: (frame) => (address === stalled ? 'queued' : connection.send(frame)),
+        }
+      },
+    }
+    const client = await hosts.run(connect({ addresses, dialer, clock, random: createRandom(5) }))
+    await hosts.run(client.put('key', 'before'))
+    await pass(clock, 2_000, 10)
+    await hosts.run(client.put('key', 'directly'))
+    stalled = `clients:${stores[0]!.replica(0)!.consensus().leader}`
+    expect(addresses).toContain(stalled)
+    const put = outcomeOf(client.put('key', 'forwarded', { timeoutMs }))
+    await pass(clock, 4_000, 10)
+    expect(put.state).toBe('done')
+  },
+)
