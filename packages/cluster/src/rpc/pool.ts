@@ -191,7 +191,7 @@ export class Pool<
   /** Sends a request to a host, through another host if it is not connected or its link has stalled. */
   send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void {
     const direct = this.linkTo(to)
-    if (direct?.isStalledFor(attempts) === true) {
+    if (direct?.isStalledFor(attempts) === true && this.#mayDetour(request, to)) {
       const others = this.open.filter((link) => link !== direct && link.isResponsive)
       const detour = inTurn(others, this.#forwardTurn++)
       if (detour !== undefined) return detour.send(request, to, respond, attempts)
@@ -210,6 +210,12 @@ export class Pool<
     }
     // Requests outside a call share their attempts, and one would take the response of another host at this address.
     direct.send(request, '', onReply, attempts?.hasEnded === undefined ? undefined : attempts)
+  }
+
+  /** A watch chooses its replicas itself, and must keep waiting for the page of a slow replica. */
+  #mayDetour(request: Request, to: NodeId): boolean {
+    const { codec } = this.#options
+    return codec.movableAfterMs === undefined || codec.movableAfterMs(request, to) !== undefined
   }
 
   /** The error of a request that no host can get. */
