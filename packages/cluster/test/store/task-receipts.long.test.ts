@@ -68,6 +68,32 @@ test('a task of testStore that is retried for longer than the window deposits on
   expect([mail.sent, await store.use(accounts).key('shop').cents()]).toEqual([1, 500])
 })
 
+test('a key that a second task shares lasts until that task has ended', async () => {
+  let isMailUp = true
+  const definition = defineStore({
+    name: 'orders',
+    perKey: {},
+    commands: {
+      pay() {
+        this.task('settle', [], { attempts: 1e9 })
+      },
+    },
+  })
+  const orders = withTasks(definition, {
+    async settle() {
+      await this.use(accounts).key('shop', { idempotencyKey: 'order-17' }).deposit()
+      if (!isMailUp) throw new Error('the mail service is down')
+    },
+  })
+  const store = testStore(orders, { stores: [accounts] })
+  await store.key('17').pay()
+  await store.advance(HOUR_MS)
+  isMailUp = false
+  await store.key('17').pay()
+  await store.advance(30 * HOUR_MS)
+  expect(await store.use(accounts).key('shop').cents()).toBe(500)
+})
+
 test('a waiting task keeps its receipt, and the receipt is deleted after the task has ended', () => {
   const { mail, open, passDays } = fixture()
   return simulated(open, async (world) => {

@@ -31,10 +31,10 @@ export function invokeOnce(
   const [nowMs, digest] = [runner.requireTime(), digestOf(call)]
   const stored = rows.get('receipts', id) as Receipt | null
   const { task } = call
-  if (stored !== null && (stored[0] > nowMs || (task !== undefined && stored[3] === task))) {
+  if (stored !== null && (stored[0] > nowMs || (task !== undefined && stored[3] !== undefined))) {
     if (stored[1] !== digest) return conflict()
-    // A host of release 0.8.0 has stored the receipt without its task.
-    if (task !== undefined && stored[3] === undefined)
+    // Several tasks may share a key. The receipt then lasts for the latest of them.
+    if (task !== undefined && stored[3] !== task)
       rows.put('receipts', id, [stored[0], digest, stored[2], task])
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
