@@ -1,5 +1,6 @@
 // What other Quorate packages build on. It is not a public API, and may change in any release.
 export { ActiveCalls, activeCalls } from './active-calls.ts'
+export { requiresCertificates } from './client-certificates.ts'
 export { addHostedStore, hostedStores } from './hosted-stores.ts'
 export { isoTime } from './clock.ts'
 export { captureContext } from './async-context.ts'

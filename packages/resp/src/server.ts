@@ -20,6 +20,7 @@ import {
   rejectUnknownOptions,
   requirePart,
   responseBudget,
+  requiresCertificates,
 } from '@quorate/core/internal'
 import { kvLimits, serviceAccess } from '@quorate/kv'
 import type { AdapterKv, Consistency, KvView } from '@quorate/kv'
@@ -248,8 +249,8 @@ function checkOptions({
     (password === '' && 'the password must not be empty') ||
     (password === undefined &&
       !isLoopback(host) &&
-      !(tls?.requestCert === true && tls.rejectUnauthorized !== false) &&
-      `on ${host} other machines can connect: set a password, or ask for certificates`)
+      !requiresCertificates(tls) &&
+      `on ${host} other machines can connect: set a password, or ask for certificates with ca and requestCert`)
   if (problem !== false) throw new QuorateError('INVALID_OPTIONS', `serveRedis: ${problem}`)
 }
 

@@ -16,10 +16,9 @@ import {
   type MaybePromise,
   type Timer,
 } from '@quorate/core'
-import { TOKEN_PROBE, isLoopback } from '@quorate/core/internal'
+import { TOKEN_PROBE, isLoopback, requiresCertificates } from '@quorate/core/internal'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { ConnectionSlots, type Slot } from './connection-slots.ts'
-import { requiresCertificates } from './credentials.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
 import { refusalHeader } from './refusal.ts'

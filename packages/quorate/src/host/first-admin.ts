@@ -36,6 +36,8 @@ export function planFirstAdmin(options: StartOptions): ((parts: HostParts) => vo
   const { adminPassword } = options
   if (adminPassword !== undefined && !isValidPassword(adminPassword))
     throw invalid(`the password of the first administrator must have ${PASSWORD_RULE}`)
+  if (adminPassword === 'undefined')
+    throw invalid('the password of the first administrator is "undefined": set its variable')
   const { port, bind } = clientEndpoint(options)
   const refusal = port === undefined || isLoopback(bind) ? undefined : networkRefusal(options)
   if (adminPassword === undefined && refusal === undefined) return undefined

@@ -212,12 +212,27 @@ export function bootstrapFlagOf(options: StartOptions): { name: string; isSet: b
   return { name: wording.noBootstrap, isSet }
 }
 
-/** The store refuses this too, but only after its storage has opened and counted the start. */
+/**
+ * Refuses options with which one or two empty disks would create a second cluster. The store checks its initial members too, but
+ * only after its storage has opened and counted the start.
+ */
 function checkNotOutgrown(options: StartOptions, { plan, hosts }: HostFile): void {
   const { name: flag, isSet } = bootstrapFlagOf(options)
-  const later = hosts.find(({ id }) => !plan.members.includes(id))
-  if (later !== undefined && !isSet && isOneOfFew(idOf(options), plan.members))
-    throw startRefusal({ name: 'the cluster', flag }, idOf(options), later.id)
+  if (isSet) return
+  const id = idOf(options)
+  const later = hosts.find((host) => !plan.members.includes(host.id))
+  if (later !== undefined && isOneOfFew(id, plan.members))
+    throw startRefusal({ name: 'the cluster', flag }, id, later.id)
+  const { wording = PROGRAM_WORDING, peers = {} } = options
+  const listed = Object.keys(peers)
+  const unlisted = presentHosts(hosts).find((host) => !listed.includes(host.id))
+  if (unlisted === undefined || !isOneOfFew(id, listed)) return
+  const usual = plan.members.includes(id)
+    ? `all initial members in ${wording.option('peers')}`
+    : wording.option('join')
+  throw invalid(
+    `host ${id} shares its cluster with host ${unlisted.id}, but its options would create a second cluster on an empty disk: start it with ${usual}, or with ${flag}, and keep that setting`,
+  )
 }
 
 async function askAsProgram(

@@ -135,7 +135,7 @@ export interface StoreOptions {
   /**
    * Client addresses of a running cluster to join, such as `'ws://10.0.0.1:7401'`.
    *
-   * `peers` then needs only this host. The option can stay set at later starts.
+   * `peers` then needs only this host. Keep the option at later starts, so that an empty disk joins too.
    *
    * Requires `data`, which stores the addresses of the other hosts, or a `storage` that does not
    * outlive the process.

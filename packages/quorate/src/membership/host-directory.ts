@@ -159,7 +159,7 @@ class Directory implements HostDirectory {
     const { host, file } = this.#context
     this.#check(request)
     // A refused host must not stay in the table. Another may take its name meanwhile.
-    await this.#context.checkGrowth?.(id)
+    if (request.fresh) await this.#context.checkGrowth?.(id)
     this.#check(request)
     const isNew = request.fresh && !request.rejoin && !file.plan.members.includes(id)
     const known = this.#hosts.find((entry) => entry.id === id)

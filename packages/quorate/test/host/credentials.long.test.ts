@@ -115,6 +115,7 @@ it('serve refuses a peer port on all addresses if the variables are empty, and n
 
 it('openStore refuses an empty admin password, and tls beside an unprotected transport', async () => {
   await expect(open({ adminPassword: '' })).rejects.toThrow('at least 8 characters')
+  await expect(open({ adminPassword: String(undefined) })).rejects.toThrow('set its variable')
   const tls = { caFile: 'ca.crt', certFile: 'a.crt', keyFile: 'a.key' }
   const transport = { start() {}, send() {} }
   const options = { id: 'a', peers: { a: 'tcp://10.0.0.1:7001' }, tls, transport }

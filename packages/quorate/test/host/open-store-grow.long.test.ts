@@ -110,7 +110,8 @@ describe('a store that grows', () => {
     expect((await b.kv.get('greeting'))?.text()).toBe('hello')
     // What they know of each other is kept: no host that they have joined at needs to be there.
     await Promise.all([stop(b), stop(c)])
-    const again = await Promise.all([start('b'), start('c', { join: silent })])
+    await expect(start('b')).rejects.toThrow('second cluster on an empty disk: start it with join')
+    const again = await Promise.all([start('b', { kv }), start('c', { join: silent })])
     await again[0].kv.put('greeting', 'hello again')
     expect((await again[1].kv.get('greeting'))?.text()).toBe('hello again')
   })

@@ -46,5 +46,8 @@ export function startRefusal(
 
 /** Names a group without a guard. */
 export function groupSubject(group: string): GrowthSubject {
-  return { name: `group "${group}"`, flag: 'bootstrap: false in createHost' }
+  return {
+    name: `group "${group}"`,
+    flag: 'bootstrap: false in createHost (or, if it still creates other groups, without voters or members for this group)',
+  }
 }
