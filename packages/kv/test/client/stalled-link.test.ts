@@ -17,13 +17,13 @@ test.each([10_000, 60_000])(
     const addresses = ids.map((id) => `clients:${id}`)
     for (const [at, kv] of stores.entries())
       await hosts.run(serveKv({ kv, listener: network.listener(addresses[at]!) }))
-    let stalled: string | undefined
+    const stalled = new Set<string>()
     const dialer: ClientDialer = {
       async dial(address, handlers, options) {
         const connection = await network.dialer().dial(address, handlers, options)
         return {
           close: (reason) => connection.close(reason),
-          send: (frame) => (address === stalled ? 'queued' : connection.send(frame)),
+          send: (frame) => (stalled.has(address) ? 'queued' : connection.send(frame)),
         }
       },
     }
@@ -31,8 +31,9 @@ test.each([10_000, 60_000])(
     await hosts.run(client.put('key', 'before'))
     await pass(clock, 2_000, 10)
     await hosts.run(client.put('key', 'directly'))
-    stalled = `clients:${stores[0]!.replica(0)!.consensus().leader}`
-    expect(addresses).toContain(stalled)
+    const leader = `clients:${stores[0]!.replica(0)!.consensus().leader}`
+    expect(addresses).toContain(leader)
+    stalled.add(leader)
     const put = outcomeOf(client.put('key', 'forwarded', { timeoutMs }))
     await pass(clock, 4_000, 10)
     expect(put.state).toBe('done')

@@ -53,7 +53,8 @@ export function escaped(text: string): string {
 function shownField(value: unknown, depth: number = DEPTH_MAX): unknown {
   if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
     return String(value)
-  if (typeof value !== 'object' || value === null || value instanceof Date) return value
+  if (typeof value !== 'object' || value === null) return value
+  if (Object.prototype.toString.call(value) === '[object Date]') return value
   if (depth === 0) return '…'
   if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`
   if (Symbol.iterator in value)

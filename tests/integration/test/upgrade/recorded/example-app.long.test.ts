@@ -59,6 +59,7 @@ describe.skipIf(!hasXz)('the example app', () => {
     const app = await startApp(recording, recording.path())
     await app.expectLinks(40, 'make/')
     for (const path of ['/swap?consensus=raft', '/kill/a', '/restart/a']) await app.post(path)
+    expect(await app.json('/links')).not.toHaveLength(0)
   })
 
   test('keeps the links, the added host and the doubled shards of 0.6.0', async () => {
