@@ -57,6 +57,7 @@ export function fsStorage(directory: string, options: FsStorageOptions = {}): Fs
     throw new QuorateError(
       'INVALID_OPTIONS',
       `${resolve(directory)} holds the data of sqliteStorage: open it with that storage. To swap the storage, let one host at a time rejoin from an empty directory; a host without other replicas needs a backup and a restore`,
+      { details: { mismatch: 'files' } },
     )
   }
   return createFsStorage(resolve(directory), options, {

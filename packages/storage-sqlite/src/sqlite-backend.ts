@@ -42,6 +42,7 @@ export class SqliteBackend implements LogBackend {
       throw new QuorateError(
         'INVALID_OPTIONS',
         `${this.#directory} holds the data of fsStorage: open it with that storage. To swap the storage, let one host at a time rejoin from an empty directory; a host without other replicas needs a backup and a restore`,
+        { details: { mismatch: 'files' } },
       )
     this.#typed(() => mkdirSync(this.#directory, { recursive: true, mode: 0o700 }))
     this.#database = this.#typed(() => new this.#driver.Database(this.#path))

@@ -46,15 +46,29 @@ export function layoutConflict(given: Layout, known: Layout, owner: string): str
   return difference(known.managed ? ['managed', ...FIXED] : PLACED, given, known, owner)
 }
 
+/** The `details` of a refusal, if `given` changes an option that only a conversion of the stored data can change. */
+export function conversionDetails(given: Layout, stored: Layout): Record<string, unknown> {
+  const field = differingField(FIXED, given, stored)
+  return field === undefined ? {} : { storedOption: field, storedValue: stored[field] }
+}
+
+function differingField(
+  fields: readonly (keyof Layout)[],
+  given: Layout,
+  known: Layout,
+): keyof Layout | undefined {
+  return fields.find(
+    (name) => known[name] !== undefined && String(given[name]) !== String(known[name]),
+  )
+}
+
 function difference(
   fields: readonly (keyof Layout)[],
   given: Layout,
   known: Layout,
   owner: string,
 ): string | undefined {
-  const field = fields.find(
-    (name) => known[name] !== undefined && String(given[name]) !== String(known[name]),
-  )
+  const field = differingField(fields, given, known)
   if (field === undefined) return undefined
   const [label, wanted] = [LABELS[field] ?? field, String(known[field])]
   return `its options have ${label} ${String(given[field])}, but ${owner} has ${label} ${wanted}: start it with the options that the store was created with${HINTS[field] ?? ''}`

@@ -25,11 +25,7 @@ import {
 } from './storage-swap.ts'
 import { unreplicatedIn } from './unreplicated.ts'
 
-const CONVERTIBLE: readonly unknown[] = ['consensus', 'storage', 'shards', 'redisSlots']
-/** How the host record refuses options; it is the only witness if there is no address table. */
-const RECORD_CONFLICT = /its stored data has (consensus|shards|key hashing checksum) (\w+)/
-/** How a storage refuses the files of another. */
-const OTHER_FILES = /holds the data of \w+Storage:/
+const CONVERTIBLE: readonly unknown[] = ['consensus', 'storage', 'files', 'shards', 'redisSlots']
 
 const NOT_CONVERTED = 'Groups of replicate and createReplica are not converted.'
 
@@ -47,8 +43,8 @@ export interface StoredParts {
 /** Whether a start was refused for a change that a conversion can make. */
 export function needsConversion(error: unknown): error is QuorateError {
   if (!isQuorateError(error)) return false
-  if (OTHER_FILES.test(error.message)) return true
-  return CONVERTIBLE.includes(error.details['mismatch']) || RECORD_CONFLICT.test(error.message)
+  // The host record is the only witness of the stored options if there is no address table.
+  return CONVERTIBLE.includes(error.details['mismatch']) || 'storedOption' in error.details
 }
 
 /** Reads the parts of a host without opening its storage. */
@@ -101,8 +97,8 @@ export function isAlgorithmOnly(
   )
 }
 
-function isStorageRefusal({ details, message }: QuorateError): boolean {
-  return details['mismatch'] === 'storage' || OTHER_FILES.test(message)
+function isStorageRefusal({ details }: QuorateError): boolean {
+  return details['mismatch'] === 'storage' || details['mismatch'] === 'files'
 }
 
 /** Unused paths beside `data`, so that a repeated conversion cannot restore the backup of an earlier attempt. */
@@ -243,8 +239,8 @@ function originalOptions(
   options: StartOptions,
   { plan, storage }: StoredParts,
 ): Overrides {
-  const { message, details } = error
-  const [, field, value] = RECORD_CONFLICT.exec(message) ?? []
+  const { details } = error
+  const { storedOption: field, storedValue: value } = details
   const given = options.consensus?.name ?? 'raft'
   const name = plan?.consensus ?? (field === 'consensus' ? value : given)
   const isBuiltIn = name === 'raft' || name === 'paxos'
