@@ -94,6 +94,43 @@ test('a key that a second task shares lasts until that task has ended', async ()
   expect(await store.use(accounts).key('shop').cents()).toBe(500)
 })
 
+test('a failed task keeps a shared key after the other task has ended', () => {
+  const { passDays, open: openOrders } = fixture()
+  const definition = defineStore({
+    name: 'refunds',
+    shards: 1,
+    perKey: {},
+    commands: {
+      start() {
+        this.task('refund', [this.key], { attempts: 1 })
+      },
+    },
+  })
+  let isRetry = false
+  const refunds = withTasks(definition, {
+    async refund(key: string) {
+      await this.use(accounts).key('shop', { idempotencyKey: 'order-17' }).deposit()
+      if (key === 'failing' && !isRetry) throw new Error('the mail service is down')
+    },
+  })
+  const open = (cluster: Cluster) => ({
+    ...openOrders(cluster),
+    refunds: hostStore(cluster, refunds),
+  })
+  return simulated(open, async (world) => {
+    const { part } = world.on('a')
+    for (const key of ['failing', 'passing']) {
+      await part.refunds.key(key).start()
+      await world.pass(1_000)
+    }
+    await passDays(world)
+    isRetry = true
+    await storeAdmin(part.refunds).retryFailures({ all: true })
+    await world.pass(3_000)
+    expect(await part.accounts.key('shop').cents()).toBe(500)
+  })
+})
+
 test('a waiting task keeps its receipt, and the receipt is deleted after the task has ended', () => {
   const { mail, open, passDays } = fixture()
   return simulated(open, async (world) => {

@@ -15,6 +15,13 @@ import type { Receipt } from './caller-tables.ts'
 
 const MINUTE_MS = 60_000
 const DEFAULT_WINDOW_MS = 24 * 60 * MINUTE_MS
+/** If more tasks share one idempotency key, its receipt names only the latest. */
+const TASKS_MAX = 16
+
+/** Returns the addresses of the tasks that have used a receipt, which holds one in each line. */
+export function tasksOf(receipt: Receipt): string[] {
+  return receipt[3]?.split('\n') ?? []
+}
 
 /**
  * Returns the response stored for the idempotency key, or runs the command if no response is
@@ -33,9 +40,10 @@ export function invokeOnce(
   const { task } = call
   if (stored !== null && (stored[0] > nowMs || (task !== undefined && stored[3] !== undefined))) {
     if (stored[1] !== digest) return conflict()
-    // Several tasks may share a key. The receipt then lasts for the latest of them.
-    if (task !== undefined && stored[3] !== task)
-      rows.put('receipts', id, [stored[0], digest, stored[2], task])
+    if (task !== undefined && !tasksOf(stored).includes(task)) {
+      const tasks = [...tasksOf(stored), task].slice(-TASKS_MAX)
+      rows.put('receipts', id, [stored[0], digest, stored[2], tasks.join('\n')])
+    }
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
   const expiresAt = expiryOf(runner)

@@ -20,7 +20,7 @@ import type { StoredTask } from '../tasks/stored-task.ts'
 import { failureLogIn, isTask } from '../timers/stored-timers.ts'
 import type { TimerId } from '../timers/timers.ts'
 import type { Receipt } from './caller-tables.ts'
-import { expiryOf } from './receipts.ts'
+import { expiryOf, tasksOf } from './receipts.ts'
 
 /** The longest time until a task's shard is asked again, unless it has said that the task exists. */
 const RECHECK_MS_MAX = 3_600_000
@@ -121,8 +121,8 @@ export class ReceiptReview implements BackgroundWork {
     const reviews: Promise<boolean>[] = []
     try {
       for (const id of machine.applying ? [] : machine.callers.expired(timeMs() ?? 0)) {
-        const [at, , , task] = machine.callers.get('receipts', id) as Receipt
-        if (task !== undefined) reviews.push(this.#review(id, at, task).catch(() => false))
+        const receipt = machine.callers.get('receipts', id) as Receipt
+        if (receipt[3] !== undefined) reviews.push(this.#review(id, receipt).catch(() => false))
         if (reviews.length === REVIEWS_MAX) break
       }
     } catch {
@@ -131,17 +131,20 @@ export class ReceiptReview implements BackgroundWork {
     return (await Promise.all(reviews)).includes(true) ? 0 : PAUSE_MS
   }
 
-  async #review(id: string, at: number, task: string): Promise<boolean> {
-    const { askStore, send } = this.#context
-    const [store, place, idempotencyKey, taskId = idempotencyKey] = JSON.parse(task) as TaskAddress
+  async #review(id: string, receipt: Receipt): Promise<boolean> {
+    let exists: boolean | undefined = false
+    for (const task of tasksOf(receipt)) if (exists === false) exists = await this.#exists(task)
+    const review: ReviewRequest = { type: 'review', id, at: receipt[0], exists }
+    return valueOf(await this.#context.send(JSON.stringify(review), WITHIN)) === true
+  }
+
+  #exists(task: string): Promise<boolean | undefined> {
+    const [store, place, idempotencyKey, id = idempotencyKey] = JSON.parse(task) as TaskAddress
     const key = typeof place === 'string' ? place : undefined
-    const find: FindTaskRequest = { type: 'find-task', id: taskId, key, idempotencyKey }
-    const exists = await askStore(store, place, JSON.stringify(find), WITHIN).then(
-      valueOf,
-      () => undefined,
-    )
-    const review: ReviewRequest = { type: 'review', id, at, exists }
-    return valueOf(await send(JSON.stringify(review), WITHIN)) === true
+    const find: FindTaskRequest = { type: 'find-task', id, key, idempotencyKey }
+    return this.#context
+      .askStore(store, place, JSON.stringify(find), WITHIN)
+      .then(valueOf, () => undefined)
   }
 }
 
