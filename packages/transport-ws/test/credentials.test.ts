@@ -6,6 +6,7 @@ import { LACKS_NETWORK, NETWORK_ADDRESS } from '@quorate/test-support/system/net
 import { expect, onTestFinished, test } from 'vitest'
 import { bearerTokens, webSocketDialer, webSocketListener, webSockets } from '../src/index.ts'
 import type { WebSocketListenerOptions, WebSocketsOptions } from '../src/index.ts'
+import { pfx } from './pfx.ts'
 import { authority } from './certificates.ts'
 import { Caller, Inbox, context } from './rig.ts'
 
@@ -61,7 +62,12 @@ test('a listener on all addresses opens only if it authenticates clients, or is 
   const ca = await authority('ca')
   const pair = await ca.issue({ dns: 'a' })
   const mutual = { ...pair, ca: ca.cert, requestCert: true }
-  const weak = [pair, { ...mutual, rejectUnauthorized: false }, { ...mutual, ca: undefined }]
+  const weak = [
+    pair,
+    { ...mutual, rejectUnauthorized: false },
+    { ...mutual, ca: undefined },
+    { pfx, requestCert: true },
+  ]
   for (const tls of [undefined, ...weak])
     await expect(startListener({ ...ALL, tls })).rejects.toMatchObject(REFUSED)
   const authenticate = bearerTokens({ operator: SECRET })
