@@ -33,6 +33,9 @@ const world: fc.Arbitrary<World & { readonly levels: number }> = fc
     }),
   )
 
+const tableOf = ({ members, shards, replicas, zones }: World): ShardTable =>
+  shardTable({ members, shards, replicas, zones })
+
 const rowsOf = (table: ShardTable): readonly (readonly string[])[] =>
   Array.from({ length: table.shards }, (_, shard) => table.owners(shard))
 
@@ -54,7 +57,7 @@ describe('a plan between two tables', () => {
           }),
         ),
         ({ w, next, turns }) => {
-          let table = shardTable(w)
+          let table = tableOf(w)
           const names = new Set(next.map(({ id }) => id))
           for (let turn = 0; turn <= turns; turn++) {
             const present = table.members
@@ -80,8 +83,8 @@ describe('a plan between two tables', () => {
   it('leaves every member within one of its share, whatever it was before', () => {
     fc.assert(
       fc.property(world, fc.integer({ min: 0, max: 8 }), (w, pick) => {
-        const table = shardTable(w).with({ remove: [w.members[pick % w.members.length]!.id] })
-        const even = shardTable({ ...w, members: table.members })
+        const table = tableOf(w).with({ remove: [w.members[pick % w.members.length]!.id] })
+        const even = tableOf({ ...w, members: table.members })
         for (const { id } of table.members) {
           const held = table.shardsOf(id).holds.length
           expect(Math.abs(held - even.shardsOf(id).holds.length)).toBeLessThanOrEqual(1)
@@ -128,7 +131,7 @@ describe('a plan between two tables', () => {
         fc.integer({ min: 1, max: 3 }),
         fc.integer({ min: 1, max: 6 }),
         (w, perMember, total) => {
-          const before = shardTable(w)
+          const before = tableOf(w)
           const leavers = w.members.slice(0, Math.ceil(w.members.length / 3)).map(({ id }) => id)
           const zone = w.members[0]!.zone!
           const after = before.with({

@@ -108,7 +108,10 @@ test('a replica that is low on disk space stops growth, but not deletes', () =>
     await shard.add(1_000)
     for (const id of ['a', 'b', 'c']) {
       on(id).cluster.host.checkDiskSpace = (hosts) => {
-        if (hosts.includes('c')) throw new QuorateError('NO_SPACE', 'the disk of host c is full')
+        if (!hosts.includes('c')) return
+        throw new QuorateError('NO_SPACE', 'the disk of host c is full', {
+          details: { hosts: ['c'] },
+        })
       }
     }
     await expect(shard.add(1_000)).rejects.toMatchObject({ code: 'NO_SPACE' })

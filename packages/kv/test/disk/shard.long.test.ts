@@ -336,7 +336,7 @@ describe('damage', () => {
   test('the format of a later release is refused, and nothing is deleted', async () => {
     const twins = await filled()
     const records = twins.records()
-    await twins.database.batch([sealedPut('kv/root/0', Uint8Array.of(3))])
+    await twins.database.batch([sealedPut('kv/root/0', Uint8Array.of(99))])
     await expect(twins.crash()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
     expect(twins.records()).toEqual(records)
   })

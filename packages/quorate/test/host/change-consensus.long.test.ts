@@ -10,9 +10,10 @@ import { manualStores } from './manual-stores.ts'
 
 const members = ['a', 'b', 'c']
 
-async function started(options?: StoreOptions) {
+async function started(options?: StoreOptions, others: readonly string[] = []) {
   const world = manualStores(members)
   const { run, on, clock } = world
+  for (const id of others) await world.start(id, options)
   await world.startAll(options)
   const progress = async () => (await run(on('a').kv.status())).consensus
   const running = (ids = members) => [
@@ -136,10 +137,11 @@ it.each(['paxos', 'raft'])(
     const options = {
       partitioner: hashRing({ members: [...members, 'd'], shards: 12, replicas: 3 }),
     }
-    const { run, on, start, startAll, set, clock, running, progress, settled } =
-      await started(options)
+    const { run, on, start, startAll, set, clock, running, progress, settled } = await started(
+      options,
+      ['d'],
+    )
     const all = [...members, 'd']
-    await run((await start('d', options)).ready())
     await set('paxos')
     await settled('paxos', all)
     await set('raft')
@@ -198,14 +200,12 @@ it('a host without the algorithm stops when it learns of the change only after i
   expect((await run(kv.identity!.refused)).message).toContain('switchable(raft(), paxos())')
 })
 
-it('a host with rejoin waits for its peers to create the store, and then gets its vote', async () => {
-  const { run, on, start } = manualStores(members)
+it('a host with rejoin does not count as empty, so its empty peers create no store', async () => {
+  const { clock, on, start } = manualStores(members)
   await start('c', { rejoin: true })
   for (const id of ['a', 'b']) await start(id)
-  await run(on('c').ready())
-  await run(on('a').close())
-  await run(on('c').kv.put('key', 'written'))
-  expect(await on('c').kv.identity!.decided).toBe('rejoin')
+  await clock.advance(30_000)
+  expect(members.flatMap((id) => on(id).host.replicas())).toEqual([])
 })
 
 it('a host with rejoin records that without a peer, and keeps it after a restart', async () => {

@@ -213,8 +213,9 @@ describe.each([
 
   test('a returning host does not fill its disk with the writes that it has missed', async () => {
     const world = cluster(consensus, [1_000, 1_000, 16], 1)
-    world.cut.add('h2')
     await world.start()
+    world.cut.add('h2')
+    await world.clock.advance(5_000)
     for (let count = 0; count < 60; count++) expect(await world.write(INSERT)).toBe('ok')
     const [disk, host] = [world.disks[2]!, world.hosts[2]!]
     disk.freeBytes = 1.5 * SEGMENT
