@@ -19,7 +19,7 @@ export const storages = {
 
 // The ring gives each key a shard. The cluster gives each shard its hosts.
 // These are the first shards; cluster.admin.reshard changes their number.
-export const partitioner = hashRing({ members: [], shards: 8 })
+export const partitioner = hashRing({ shards: 8 })
 
 export async function compose(setup: Setup) {
   const { id, members, listen, peers, secret } = setup

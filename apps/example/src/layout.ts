@@ -49,8 +49,8 @@ export function layoutOf({ sets = [], reshards = [] }: ShardMap): Layout {
   ]
   const serving = new Set(shards.map(({ group }) => group))
   const hash = last.hash === 'redis-slot' ? redisSlotHash : undefined
-  const oldRing = hashRing({ members: [], shards: from, hash })
-  const newRing = hashRing({ members: [], shards: to, hash })
+  const oldRing = hashRing({ shards: from, hash })
+  const newRing = hashRing({ shards: to, hash })
   return {
     shards,
     idle: sets.flatMap((set) => shardsOf(set)).filter(({ group }) => !serving.has(group)),
