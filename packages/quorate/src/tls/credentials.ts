@@ -3,6 +3,9 @@ import { readFile } from 'node:fs/promises'
 import { QuorateError } from '@quorate/core'
 import { textByMark } from './byte-order-mark.ts'
 
+/** The minimum of the transport, which does not know the file that a secret came from. */
+const SECRET_BYTES_MIN = 16
+
 /** Where certificates are. */
 export interface CertificateFiles {
   /** This side's certificate, as PEM. */
@@ -37,7 +40,7 @@ export interface Credentials {
 /**
  * Reads the credentials of a host.
  *
- * @throws QuorateError `INVALID_OPTIONS` where a file is missing or empty
+ * @throws QuorateError `INVALID_OPTIONS` where a file is missing or empty, or a secret is too short
  */
 export async function readCredentials(files: CredentialFiles): Promise<Credentials> {
   const { cert, key, ca } = await readCertificates(files)
@@ -49,10 +52,19 @@ export async function readCredentials(files: CredentialFiles): Promise<Credentia
       `a host needs tls-cert, tls-key and tls-ca together: set ${missing.join(' and ')}`,
     )
   }
-  const lines = secret?.split(/\r?\n/).map((line) => line.trim())
+  const lines = secret
+    ?.split(/\r?\n/)
+    .map((line) => line.trim())
+    .filter((line) => line !== '')
+  // In UTF-16, half of the line ending remains as a line of its own.
+  if (lines?.some((line) => Buffer.byteLength(line) < SECRET_BYTES_MIN)) {
+    throw invalid(
+      `secret-file: each line of ${files.secretFile} needs at least ${SECRET_BYTES_MIN} bytes: draw 32 at random, and save the file as UTF-8`,
+    )
+  }
   return {
     tls: cert && key && ca ? { cert, key, ca } : undefined,
-    secret: lines?.filter((line) => line !== ''),
+    secret: lines,
   }
 }
 
@@ -85,6 +97,7 @@ export async function readCredential(
   path: string | undefined,
 ): Promise<string | undefined> {
   if (path === undefined) return undefined
+  if (path === '') throw invalid(`${name}: the path is empty: name a file, or set its variable`)
   const bytes = await readFile(path).catch((cause: NodeJS.ErrnoException) => {
     throw new QuorateError('INVALID_OPTIONS', `${name}: ${path} cannot be read: ${cause.code}`, {
       cause,

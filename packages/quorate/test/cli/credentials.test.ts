@@ -52,6 +52,14 @@ it('a refused client certificate is reported with its file and the remedy', asyn
   await expect(connected(options, refuse)).rejects.toThrow('certificate that names a user')
 })
 
+it('the refusal of a host without users keeps its own remedy', async () => {
+  const error = new QuorateError('UNAUTHORIZED', 'add a user', {
+    details: { reason: 'no-credentials' },
+  })
+  const options = { connect: 'ws://127.0.0.1:9200', data, timeout: 1 }
+  await expect(connected(options, () => Promise.reject(error))).rejects.toBe(error)
+})
+
 it.each([
   'secret\n',
   'secret ',
@@ -66,9 +74,8 @@ it.each([
   async (password) => {
     const file = join(data, 'hidden')
     await writeFile(file, `${password}\r\n`)
-    await expect(readPassword(file, '', '--new-password-file')).rejects.toThrow(
-      'differs from the typed one',
-    )
+    for (const option of ['--new-password-file', '--admin-password-file'])
+      await expect(readPassword(file, '', option)).rejects.toThrow('differs from the typed one')
     const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
     onTestFinished(() => write.mockRestore())
     expect(await readPassword(file, '', '--password-file')).toBe(password)

@@ -10,6 +10,11 @@ import { PASSWORD_BYTES_MAX } from '../../server/auth/passwords.ts'
 const STANDARD_INPUT = '-'
 /** The longest password and a line ending. */
 const FILE_BYTES_MAX = PASSWORD_BYTES_MAX + 2
+/** The options whose file sets a password. */
+const SETTING_OPTIONS: ReadonlySet<string> = new Set([
+  '--new-password-file',
+  '--admin-password-file',
+])
 
 /**
  * A password.
@@ -30,10 +35,10 @@ export async function readPassword(
   const requirement = unmetRequirement(password)
   if (requirement !== undefined) {
     const message = `${subject} must ${requirement}, or the password differs from the typed one`
-    if (option === '--new-password-file') throw new CommandEnd('usage', message)
+    if (SETTING_OPTIONS.has(option)) throw new CommandEnd('usage', message)
     // An existing password may have been set from this file.
     printNote(`warning: ${message}`)
-  } else if (option === '--new-password-file' && password.includes('\n')) {
+  } else if (SETTING_OPTIONS.has(option) && password.includes('\n')) {
     // Generators such as base64 wrap long passwords, which then work from the same file.
     printNote(
       `warning: ${subject} has several lines; all are part of the password, so it cannot be typed`,

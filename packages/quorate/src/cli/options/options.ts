@@ -151,7 +151,12 @@ export async function connected<Client>(
 }
 
 function namesItsCause({ details, message }: QuorateError): boolean {
-  return details['reason'] === 'credential-expired' || message.includes('allowCluster')
+  const { reason } = details
+  return (
+    reason === 'credential-expired' ||
+    reason === 'no-credentials' ||
+    message.includes('allowCluster')
+  )
 }
 
 function turnedAway(cause: Error): QuorateError {
