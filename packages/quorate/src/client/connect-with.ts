@@ -188,8 +188,8 @@ function prepare(
 }
 
 function withSignInRemedy(cause: unknown): never {
-  if (!isQuorateError(cause, 'UNAUTHORIZED') || cause.details['reason'] === 'credential-expired')
-    throw cause
+  // A refusal with a reason names its own remedy.
+  if (!isQuorateError(cause, 'UNAUTHORIZED') || cause.details['reason'] !== undefined) throw cause
   const message = `${cause.message}; pass a valid token, or on the client port a user and password or a client certificate`
   throw new QuorateError('UNAUTHORIZED', message, { cause })
 }

@@ -78,7 +78,6 @@ export async function layoutOf(options: StartOptions, tls?: Certificates): Promi
   checkNotRemoved(options, found)
   checkRecoverable(options, found, isEmpty)
   const mustWait = canAsk && !isInitialMember && (isEmpty || table === undefined)
-  // Only a host that was told to join adds itself: any other is absent from the shard map because it was removed.
   const mayBeAbsent = canAsk && found.hosts.length > 1
   const otherwise = mayBeAbsent ? 'background' : 'no'
   return { ...found, placing: mustWait ? 'wait' : otherwise, topicHosts: table?.topicHosts }

@@ -145,13 +145,25 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     await stores.checkDefinitions(host, kv, signal)
     const served = await services.start({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
-    else if (layout?.placing === 'background') open.push(joinInBackground(host, kv))
+    else if (layout?.placing === 'background') open.push(joinInBackground(host, kv, () => true))
+    else if (directory && isJoining(kv))
+      open.push(joinInBackground(host, kv, () => wasLost(kv, host.id)))
     return { ...parts, directory, ...served }
   } catch (error) {
     // The first failure is the one to report; what closing adds has the same cause.
     await closeAll(open).catch(() => undefined)
     throw error
   }
+}
+
+/** Whether the disk was empty and has not created a cluster. */
+function isJoining({ identity }: HostedKv): boolean {
+  return ['new', 'joining'].includes(identity.status().state)
+}
+
+/** A host that was not told to join returns to the shard map only after a recovery. Otherwise an operator has removed it. */
+function wasLost({ identity }: HostedKv, id: string): boolean {
+  return (identity as HostIdentity).record.recoveredWithout?.flat().includes(id) === true
 }
 
 /** Passes the address table to the transport, unless the command has made the transport from it or its peers are fixed. */
@@ -206,12 +218,18 @@ async function openDirectory(
   return directory
 }
 
-function joinInBackground(host: Host, kv: HostedKv): Pick<Closeable, 'close'> {
+function joinInBackground(
+  host: Host,
+  kv: HostedKv,
+  mayJoin: () => boolean,
+): Pick<Closeable, 'close'> {
   const stop = new AbortController()
-  const joining = joinPlacement(kv, host, Infinity, stop.signal).catch((error: unknown) => {
-    if (!stop.signal.aborted && kv.lifecycle === 'open')
-      host.logger.warn({ error }, 'this host may not get replicas yet')
-  })
+  const joining = joinPlacement(kv, host, Infinity, stop.signal, mayJoin).catch(
+    (error: unknown) => {
+      if (!stop.signal.aborted && kv.lifecycle === 'open')
+        host.logger.warn({ error }, 'this host may not get replicas yet')
+    },
+  )
   return {
     close() {
       stop.abort()

@@ -79,13 +79,14 @@ export async function joinPlacement(
   { id, clock }: Pick<Host, 'id' | 'clock'>,
   timeoutMs: number,
   signal?: AbortSignal,
+  mayJoin: () => boolean = () => true,
 ): Promise<void> {
   const deadline = clock.now() + timeoutMs
   const options = { timeoutMs: CALL_TIMEOUT_MS, signal }
   for (;;) {
     try {
       const { hosts } = await kv.admin.placement(options)
-      if (!Object.hasOwn(hosts, id)) await kv.admin.join(id, options)
+      if (!Object.hasOwn(hosts, id) && mayJoin()) await kv.admin.join(id, options)
       return
     } catch (error) {
       const waits = isQuorateError(error) && (error.retryable || error.code === 'TIMEOUT')
