@@ -19,7 +19,7 @@ it.skipIf(!hasSqlite)('recovers a killed SQLite host, and lets a new host join i
     await Promise.all(ids.map((id) => cluster.kill(id)))
     const { out, err } = await runCommand('recover', '--data', cluster.data, '--lost', 'b')
     expect(out + err).toContain('recovered: start a')
-    await cluster.start('a')
+    await cluster.start('a', ['--no-bootstrap'])
     await cluster.join('c')
     expect(await cluster.run('get', 'key', '--timeout=60000')).toMatchObject({ out: 'value' })
   } finally {

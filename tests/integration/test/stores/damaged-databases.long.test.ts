@@ -15,6 +15,7 @@ import { createKv, recoverKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
+import type { Host } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import { PATIENT } from '@quorate/test-support/time/patience'
@@ -43,8 +44,14 @@ interface Assembly {
   recover(data: string): Promise<unknown>
 }
 
-async function repeat(write: () => Promise<unknown>): Promise<void> {
-  for (let count = 0; count < 20; count++) await write()
+/** Writes until the shard's log no longer has the first of these writes. A busy machine can delay the truncation. */
+async function repeat(host: Host, write: () => Promise<unknown>): Promise<void> {
+  await write()
+  const shards = host.replicas().filter(({ group }) => !group.endsWith('-map'))
+  const starts = shards.map((replica) => replica.consensus().lastIndex)
+  const isTruncated = (): boolean =>
+    shards.some((replica, at) => replica.consensus().firstIndex > starts[at]! + 1)
+  for (let count = 1; count < 20 || !isTruncated(); count++) await write()
 }
 
 function ofOpenStore(option: 'state' | 'records'): Assembly {
@@ -53,7 +60,7 @@ function ofOpenStore(option: 'state' | 'records'): Assembly {
     async write(data) {
       const options = { data, shards: 1, stores: [notes], kv: { snapshots }, host: quiet }
       await using store = await openStore({ ...options, [option]: 'disk' })
-      await repeat(() =>
+      await repeat(store.host, () =>
         option === 'state'
           ? store.kv.put('key', 'value', PATIENT)
           : store.use(notes).key('key', PATIENT).write('value'),
@@ -96,7 +103,7 @@ const ASSEMBLIES: Readonly<Record<string, Assembly>> = {
       await using host = await hostIn(data)
       const options = { host, consensus: raft(), partitioner, managed: {}, snapshots, database }
       await using kv = await createKv(options)
-      await repeat(() => kv.put('key', 'value', PATIENT))
+      await repeat(host, () => kv.put('key', 'value', PATIENT))
     },
     async recover(data) {
       await using database = levelIn(data)
@@ -112,7 +119,7 @@ const ASSEMBLIES: Readonly<Record<string, Assembly>> = {
       const store = hostStore(cluster, notes, { database })
       const ops = operate({ cluster })
       try {
-        await repeat(() => store.key('key', PATIENT).write('value'))
+        await repeat(host, () => store.key('key', PATIENT).write('value'))
       } finally {
         await ops.close().catch(() => {})
       }
