@@ -144,7 +144,7 @@ describe('openStore', () => {
     const file = JSON.parse(await readFile(record, 'utf8')) as HostFile
     const hosts = [...file.hosts, { id: 'b', peer: `wss://127.0.0.1:${b}`, stamp: 1 }]
     await writeFile(record, JSON.stringify({ ...file, hosts }))
-    expect((await open(options)).status).toBe('open')
+    expect((await open({ ...options, kv: { bootstrap: false } })).status).toBe('open')
   })
 
   it('opens what a program has made from the parts, with as many shards', async () => {

@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls'
 import { freePort, freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { silentLogger } from '@quorate/core'
-import { memoryStorage } from '@quorate/storage-memory'
+import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import type { ServingStore, StoreOptions } from '../../src/index.ts'
 import { connect, openStore } from '../../src/index.ts'
 import { askHost } from '../../src/membership/ask-host.ts'
@@ -32,7 +32,12 @@ async function open(options: StoreOptions): Promise<ServingStore> {
 
 it('admits a joining host over TLS without http, and refuses requests without a certificate', async () => {
   const [first, second] = (await freePorts(2)).map((port) => `ws://127.0.0.1:${port}`)
-  const a = await open({ id: 'a', peers: { a: first! }, clients: 0, tls: await tlsOf('a') })
+  const disk = memoryDisk()
+  const options = { id: 'a', peers: { a: first! }, clients: 0, tls: await tlsOf('a') }
+  const created = await open({ ...options, storage: memoryStorage({ disk }) })
+  await created.ready()
+  await created.close()
+  const a = await open({ ...options, storage: memoryStorage({ disk }), kv: { bootstrap: false } })
   const address = a.clientAddress!
   await a.kv.put('greeting', 'hello')
   const join = address.replace('wss:', 'ws:')

@@ -20,7 +20,7 @@ export function growthRefusal(
   member: NodeId,
   later: NodeId,
 ): QuorateError {
-  const message = `cannot add host ${later}: ${name} began with fewer than three hosts, and would be created again on empty disks; first restart host ${member} with ${flag}, and keep that setting`
+  const message = `cannot add host ${later}: ${name} began with fewer than three hosts, and would be created again on empty disks; first restart host ${member} with ${flag}, and keep that setting. With memory storage, begin with three hosts instead`
   return new QuorateError('INVALID_OPTIONS', message, { details: { host: member } })
 }
 

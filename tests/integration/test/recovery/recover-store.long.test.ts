@@ -200,13 +200,12 @@ describe.each(
       await cluster.stop('a', 'b', 'c')
       expect(await cluster.refusal('a')).toMatchObject({ code: 'CLUSTER_MISMATCH' })
       for (const id of options.lost) await cluster.wipe(id)
-      // Started before the survivor, the empty hosts bootstrap another cluster, which must give way.
+      // Started before the survivor, the empty hosts wait for it instead of creating another cluster.
       await cluster.start('a', 'b')
-      await Promise.all(options.lost.map((id) => cluster.host(id).identity.decided))
       await cluster.start('c')
-      await Promise.all(options.lost.map((id) => cluster.host(id).identity.refused))
-      await cluster.stop('a', 'b')
-      await cluster.replace('c', 'a', 'b')
+      for (const id of options.lost) expect(await cluster.host(id).identity.decided).toBe('rejoin')
+      if (assembly !== 'openStore')
+        for (const id of options.lost) await cluster.host('c').cluster.admin.join(id, CALL)
       await untilReplicated(cluster.host('c'), 3)
       await cluster.stop('c')
       expect(await valuesOf(cluster.host('a'))).toEqual(KEYS.map(() => 'new'))

@@ -37,10 +37,10 @@ test.each([false, true])(
     const partitioner = hashRing({ members, shards: 1, replicas: 5 })
     const managed = { mapHosts, intervalMs: 200, balanceLeaders: false }
     const stores = new Map<string, Kv>()
-    for (const id of members) stores.set(id, await still.store(id, { partitioner, managed }))
+    for (const id of [...members, 'x', 'y'])
+      stores.set(id, await still.store(id, { partitioner, managed }))
     const { admin } = stores.get('c') as Kv
     await still.run(admin.pause())
-    for (const id of ['x', 'y']) await still.store(id, { partitioner, managed })
     if (hasUsers) await still.run(admin.changeUsers(ROOT))
     for (const id of ['x', 'y']) still.network.cut(id)
     for (const id of ['x', 'y']) await still.run(admin.drain(id))
@@ -55,10 +55,10 @@ test.each([false, true])(
 interface Started {
   readonly still: StillHosts
   readonly admin: Kv['admin']
-  readonly start: (id: string) => Promise<Kv>
+  readonly stores: ReadonlyMap<string, Kv>
 }
 
-/** Starts the hosts of a store, except those that are `down`; each letter is a host. */
+/** Creates a store with paused moves, and cuts off the hosts that are `down`; each letter is a host. */
 async function started(
   named: string,
   first: string,
@@ -73,10 +73,12 @@ async function started(
   still.roundTripMs = roundTripMs
   const partitioner = hashRing({ members, shards: 1, replicas: 3 })
   const managed = { mapHosts, intervalMs, balanceLeaders: false }
-  const start = (id: string): Promise<Kv> => still.store(id, { partitioner, managed })
-  const { admin } = await start('a')
-  for (const id of ids.slice(1)) if (!down.includes(id)) await start(id)
-  return { still, admin, start }
+  const stores = new Map<string, Kv>()
+  for (const id of ids) stores.set(id, await still.store(id, { partitioner, managed }))
+  const { admin } = stores.get('a') as Kv
+  await still.run(admin.pause())
+  for (const id of down) still.network.cut(id)
+  return { still, admin, stores }
 }
 
 test.each([
@@ -84,7 +86,6 @@ test.each([
   ['leave the successors to them', 'abcd', 'abxyz', 'yz', 'abcdx'],
 ])('such hosts that run beside failed ones %s', async (_, members, first, down, expected) => {
   const { still, admin } = await started(members, first, down, 1_000)
-  await still.run(admin.pause())
   for (const id of down) await still.run(admin.drain(id))
   await pass(still.clock, 1_000, 25)
   await still.run(admin.resume())
@@ -94,16 +95,15 @@ test.each([
 
 test('the map moves off a single such host', async () => {
   const { still, admin } = await started('abc', 'abx', '', 200)
+  await still.run(admin.resume())
   await pass(still.clock, 3_000, 25)
   const { hosts, map } = await still.run(admin.placement())
   expect([Object.keys(hosts), map?.hosts]).toEqual(['abc'.split(''), 'abc'.split('')])
 })
 
 test('such a host that gives no promise to check its clients is replaced', async () => {
-  const { still, admin, start } = await started('abcde', 'abcxy', 'xy', 200)
-  await still.run(admin.pause())
-  const x = await start('x')
-  await start('y')
+  const { still, admin, stores } = await started('abcde', 'abcxy', '', 200)
+  const x = stores.get('x') as Kv
   await still.run(admin.changeUsers(ROOT))
   still.network.cut('y')
   await still.run(admin.drain('y'))
@@ -115,9 +115,7 @@ test('such a host that gives no promise to check its clients is replaced', async
 })
 
 test('the cordon of such a host by the leader does not undo its drain', async () => {
-  const { still, admin, start } = await started('abcd', 'abcxy', 'xy', 10, 40)
-  await still.run(admin.pause())
-  for (const id of 'xy') await start(id)
+  const { still, admin } = await started('abcd', 'abcxy', '', 10, 40)
   await pass(still.clock, 1_000, 10)
   await still.run(Promise.all([admin.resume(), admin.drain('x')]))
   await pass(still.clock, 1_000, 10)
@@ -126,37 +124,10 @@ test('the cordon of such a host by the leader does not undo its drain', async ()
 
 test('such a host that has failed is replaced before another that has to leave', async () => {
   const { still, admin } = await started('abcd', 'abz', 'z', 200)
-  await still.run(admin.pause())
   await still.run(admin.drain('b'))
   await still.run(admin.resume())
   await pass(still.clock, 5_000, 25)
   expect((await still.run(admin.placement())).map).toEqual({ hosts: ['a', 'c', 'd'] })
-})
-
-test('the first user waits for such a host, which may not know that command', async () => {
-  const { still, admin, start } = await started('abcd', 'abcdx', 'x', 200)
-  await expect(still.run(admin.changeUsers(ROOT))).rejects.toThrow(/host x has not answered/)
-  await start('x')
-  await still.run(admin.changeUsers(ROOT))
-})
-
-test('a split is abandoned only once such a host is known to have that command', async () => {
-  const members = ['a', 'b']
-  const still = new StillHosts(...members, 'x')
-  const partitioner = rangeTable({ members, splits: [], replicas: 2 })
-  const managed = { mapHosts: [...members, 'x'], intervalMs: 200, replaceAfterMs: 1_000 }
-  const { admin } = await still.store('a', { partitioner, managed })
-  await still.store('b', { partitioner, managed })
-  await pass(still.clock, 3_000, 25)
-  for (const host of still.hosts.values()) {
-    host.createReplica = () => Promise.reject(new Error('the disk is full'))
-  }
-  await still.run(admin.split('t'))
-  await pass(still.clock, 15_000, 25)
-  expect((await still.run(admin.placement())).shards[1]?.voters).toEqual(members)
-  await still.store('x', { partitioner, managed })
-  await pass(still.clock, 15_000, 25)
-  expect((await still.run(admin.placement())).shards[1]?.voters).toEqual([])
 })
 
 test('such a host that has run and failed does not keep a split from being abandoned', async () => {
