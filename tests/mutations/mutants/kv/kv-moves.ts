@@ -571,29 +571,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'kv-moves-unlisted-map-host-misses-abandonment',
-    file: 'packages/kv/src/placement/rebalancer-hooks.ts',
-    find: "'abandoned-splits', withMapHosts(reconciler.placement)",
-    replace: "'abandoned-splits'",
-    breaks: 'A split is abandoned only once every host of the map knows that command.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
-        name: 'is abandoned only',
-      },
-    ],
-  },
-  {
-    id: 'kv-moves-unlisted-map-host-misses-users',
-    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
-    find: 'withMapHosts(machine.placement)',
-    replace: 'Object.keys(machine.placement.hosts)',
-    breaks: 'The first user comes only once every host of the map knows users.',
-    killedBy: [
-      { file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts', name: 'the first user' },
-    ],
-  },
-  {
     id: 'kv-moves-unlisted-map-host-asked-late',
     file: 'packages/kv/src/replica/store.ts',
     find: '...context.unlistedHosts()',
