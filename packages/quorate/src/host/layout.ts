@@ -40,7 +40,7 @@ export interface Layout {
   /** Whether the cluster is known to exist, so that an empty disk must not create it again. */
   readonly exists: boolean
   /** Whether the host adds itself to the shard map, and whether its start waits for that. */
-  readonly placing: 'wait' | 'background' | 'no'
+  readonly placing: 'wait' | 'background' | 'if-lost' | 'no'
   /** As recorded in the address table. */
   readonly topicHosts?: HostFile['topicHosts']
   /** Set if the address table lacks the algorithm of the options; see {@link checkAlgorithm}. */
@@ -78,8 +78,9 @@ export async function layoutOf(options: StartOptions, tls?: Certificates): Promi
   checkNotRemoved(options, found)
   checkRecoverable(options, found, isEmpty)
   const mustWait = canAsk && !isInitialMember && (isEmpty || table === undefined)
-  const mayBeAbsent = canAsk && found.hosts.length > 1
-  const otherwise = mayBeAbsent ? 'background' : 'no'
+  const mayBeAbsent = (isEmpty || canAsk) && found.hosts.length > 1
+  const returning = canAsk ? 'background' : 'if-lost'
+  const otherwise = mayBeAbsent ? returning : 'no'
   return { ...found, placing: mustWait ? 'wait' : otherwise, topicHosts: table?.topicHosts }
 }
 

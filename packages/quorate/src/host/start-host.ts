@@ -146,7 +146,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     const served = await services.start({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
     else if (layout?.placing === 'background') open.push(joinInBackground(host, kv, () => true))
-    else if (directory && isJoining(kv))
+    else if (directory && (layout?.placing === 'if-lost' || isJoining(kv)))
       open.push(joinInBackground(host, kv, () => wasLost(kv, host.id)))
     return { ...parts, directory, ...served }
   } catch (error) {

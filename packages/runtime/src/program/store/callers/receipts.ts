@@ -38,17 +38,19 @@ export function invokeOnce(
   const [nowMs, digest] = [runner.requireTime(), digestOf(call)]
   const stored = rows.get('receipts', id) as Receipt | null
   const { task } = call
-  if (stored !== null && (stored[0] > nowMs || (task !== undefined && stored[3] !== undefined))) {
+  const isValid =
+    stored !== null && (stored[0] > nowMs || (task !== undefined && stored[3] !== undefined))
+  const known = isValid ? tasksOf(stored) : []
+  const isNewTask = task !== undefined && !known.includes(task)
+  const tasks = (isNewTask ? [...known, task] : known).slice(-TASKS_MAX).join('\n')
+  if (isValid) {
     if (stored[1] !== digest) return conflict()
-    if (task !== undefined && !tasksOf(stored).includes(task)) {
-      const tasks = [...tasksOf(stored), task].slice(-TASKS_MAX)
-      rows.put('receipts', id, [stored[0], digest, stored[2], tasks.join('\n')])
-    }
+    if (isNewTask) rows.put('receipts', id, [stored[0], digest, stored[2], tasks])
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
   const expiresAt = expiryOf(runner)
   const receiptOf = (given: string): Receipt =>
-    task === undefined ? [expiresAt, digest, given] : [expiresAt, digest, given, task]
+    tasks === '' ? [expiresAt, digest, given] : [expiresAt, digest, given, tasks]
   const response = runner.invoke('command', call, 0, (given) =>
     isFinal(given) ? chargeOf(id, receiptOf(given)) : 0,
   )
