@@ -36,10 +36,11 @@ const expectedTexts = {
   '/api/ring/rendezvous': ['/Placement"', '/placementConformance"', '/extend/partitioner"'],
   '/api/quorate/openStore': ['<dt>Guides', '/get-started/embed-a-store"', '## Signature'],
   '/api/ring/hashRing': [
+    '>members?<',
+    '## Overload 2',
     'options: HashRingOptions',
     '>members<',
     '>virtualNodes?<',
-    '## Overload 2',
   ],
   '/api/cluster/defineStore': [
     'function defineStore(',

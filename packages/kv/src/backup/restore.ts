@@ -4,7 +4,7 @@ import { BackupJob, restoreBackup, verifyBackup } from '@quorate/cluster/interna
 import type { BackupContents } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
-import { WRITES_BLOB_METADATA } from '../operations/blob-metadata.ts'
+import { WRITES_BLOB_METADATA } from '../routing/blob-metadata.ts'
 import type { Router } from '../routing/router.ts'
 import { added } from './backup.ts'
 import { askHosts, clusterSections } from './cluster-sections.ts'

@@ -5,7 +5,7 @@ import type { DeleteRangeOptions } from '../kv-store.ts'
 import type { KvView } from '../kv-view.ts'
 import type { Router } from '../routing/router.ts'
 import type { KvKey } from '../tuple.ts'
-import { WRITES_BLOB_METADATA, blobPrefixOf, hasBlobStore } from './blob-metadata.ts'
+import { WRITES_BLOB_METADATA, blobPrefixOf, hasBlobStore } from '../routing/blob-metadata.ts'
 import { formatOf, storedKey, storedPrefix } from './entry.ts'
 
 /** Most keys that one step removes, and most bytes of them. */

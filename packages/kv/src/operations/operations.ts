@@ -77,7 +77,7 @@ import type {
   RestoreOptions,
 } from '../backup/backup.ts'
 import { trackWrites } from './absent-keys.ts'
-import { unlessBlobMetadata } from './blob-metadata.ts'
+import { unlessBlobMetadata } from '../routing/blob-metadata.ts'
 import { rangeOf } from './bounds.ts'
 import { deleteKeys } from './many-keys.ts'
 import { answeredEntry, entryOf, plainValues, relativeKey, storedKey } from './entry.ts'

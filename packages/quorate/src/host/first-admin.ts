@@ -3,21 +3,16 @@ import { named } from '@quorate/cluster/internal'
 import { isLoopback, sleep } from '@quorate/core/internal'
 import { PASSWORD_RULE, hashPassword, isValidPassword } from '../server/auth/passwords.ts'
 import { readinessOf } from '../server/monitor/readiness.ts'
+import { ADMIN } from './admin-sign-in.ts'
 import { invalid } from './checks.ts'
 import { clientEndpoint } from './endpoint.ts'
 import type { HostParts } from './host-parts.ts'
 import type { StartOptions } from './start-options.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
-const ADMIN = 'root'
 const CALL_TIMEOUT_MS = 10_000
 const RETRY_MS = 250
 const PENDING = { code: 'JOINING', message: 'the first administrator does not exist yet' } as const
-
-/** The `Authorization` header with which a joining host signs in as the first administrator. */
-export function adminAuthorization(password: string | undefined): string | undefined {
-  return password && `Basic ${Buffer.from(`${ADMIN}:${password}`).toString('base64')}`
-}
 
 /** Why the client port refuses the network while there are no users; `undefined` if it needs none. */
 export function networkRefusal(options: StartOptions): string | undefined {

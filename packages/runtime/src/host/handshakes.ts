@@ -6,7 +6,7 @@ import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { GroupId, NodeId } from '@quorate/core'
 import type { Host } from '../api/host.ts'
 import type { PeerFaults } from '../health/peer-faults.ts'
-import type { GroupHistories } from '../history/group-histories.ts'
+import type { Span } from '../history/commit-history.ts'
 import { reportGroupsMax } from '../history/history-checks.ts'
 import type { HistoryReport } from '../history/history-checks.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
@@ -46,12 +46,23 @@ export interface Contact {
   readonly queue: GroupId[]
 }
 
+/** The history checks of a host's groups, which exchange their reports in the handshake. */
+interface Histories {
+  spansOf(group: GroupId): readonly Span[]
+  report(
+    peer: NodeId,
+    contact: Contact,
+    wanted: readonly GroupId[],
+  ): { readonly history: HistoryReport; readonly onReceived: () => void }
+  receive(peer: NodeId, contact: Contact, report: HistoryReport): void
+}
+
 interface Context {
   readonly host: Pick<Host, 'clock' | 'limits' | 'logger'>
   readonly calls: Pick<Calls, 'call' | 'serve'>
   readonly replicas: ReadonlyMap<GroupId, HostedReplica>
   readonly faults: PeerFaults
-  histories(): GroupHistories
+  histories(): Histories
 }
 
 export class Handshakes {

@@ -43,7 +43,7 @@ export function writeHostRecord(
 /** The group that stores the disks of peers. It says nothing about this host's own past, so a disk with only it is empty. */
 export const DISKS_GROUP: GroupId = groupOf(PEER_DISKS)
 
-/** The name of the record in `history/history-record.ts`. */
+/** The name of the record in `history-record.ts`. */
 export const GROUP_HISTORIES = 'quorate-histories'
 
 /** Programs never asked for these groups, so `Host.stored` omits them. */

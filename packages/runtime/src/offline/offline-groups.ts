@@ -21,7 +21,7 @@ import {
   QuorateError,
   createRandom,
 } from '@quorate/core'
-import { clearHistory } from '../history/history-record.ts'
+import { clearHistory } from '../host/history-record.ts'
 import { unwrapCommand, wrapCommand } from '../lanes/envelope.ts'
 import { isInEveryQuorum } from '../replica/withdraw-vote.ts'
 import { isCheckpoint } from '../snapshot/checkpoint.ts'

@@ -1,8 +1,8 @@
 // The host record for the groups that no store guards: the disk counter, and the groups that have stopped (ADR 82).
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { GroupId, HostStorage } from '@quorate/core'
-import { GROUP_HISTORIES, readHostRecord, writeHostRecord } from '../host/record-storage.ts'
-import type { StoredHistory } from './history-checks.ts'
+import { GROUP_HISTORIES, readHostRecord, writeHostRecord } from './record-storage.ts'
+import type { StoredHistory } from '../history/history-checks.ts'
 
 export interface HistoryRecord extends StoredHistory {
   /** The groups that must not start before they are recovered or dropped, each with the reason. */

@@ -7,8 +7,8 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { rawKey, shownKey } from '../key.ts'
-import { retryIfKeysMoved, shardOf } from '../routing/moved-keys.ts'
-import type { Router } from '../routing/router.ts'
+import { retryIfKeysMoved, shardOf } from './moved-keys.ts'
+import type { Router } from './router.ts'
 
 const BLOBS = /* @__PURE__ */ encodeUtf8('blobs/')
 /** The call option with which a blob store, a restore and `quorate import` write the keys. */
