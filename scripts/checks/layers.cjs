@@ -8,7 +8,8 @@
 const layers = {
   runtime: [
     'index.ts internal.ts',
-    'host offline replicate',
+    'offline replicate',
+    'host',
     'program',
     'compat disk',
     'replica json',
