@@ -133,7 +133,8 @@ class SimulatedDriver implements Driver {
       }
       await serveKv({ kv, listener, advertise: host.id })
       this.#states.set(host.id, 'running')
-      if (kv.identity.status().state !== 'member')
+      // As in `quorate serve`, only a host that was told to join adds itself to the shard map.
+      if (joins && kv.identity.status().state !== 'member')
         joinPlacement(kv, host, Infinity).catch((error: unknown) => {
           if (kv.lifecycle === 'open') exit(error)
         })
