@@ -133,7 +133,7 @@ class CheckedRouter implements Router {
     return this.checked(
       () => demandOfQuery(query),
       options,
-      (own) => this.#router.query<Type>(shard, query, this.#confirmed(own), what),
+      (own) => this.#confirmed(own, (how) => this.#router.query<Type>(shard, query, how, what)),
     )
   }
 
@@ -143,7 +143,7 @@ class CheckedRouter implements Router {
     return this.checked(
       () => demandOfQuery(query),
       options,
-      (own) => this.#router.hostPages(query, isWhole, this.#confirmed(own)),
+      (own) => this.#confirmed(own, (how) => this.#router.hostPages(query, isWhole, how)),
     )
   }
 
@@ -155,13 +155,13 @@ class CheckedRouter implements Router {
   async watch(
     ...[shard, after, prefix, options]: Parameters<Router['watch']>
   ): Promise<Uint8Array> {
-    const doubt = this.#access.localReadRefusal()
-    if (doubt !== undefined) throw doubt
+    this.#checkConfirmed()
     const page = await this.checked(
       () => demandOfWatch(prefix),
       options,
       (own) => this.#router.watch(shard, after, prefix, own),
     )
+    this.#checkConfirmed()
     // The permission may have ended while the poll was parked.
     if (options.isIdle === true) this.#check(demandOfWatch(prefix))
     return page
@@ -234,10 +234,24 @@ class CheckedRouter implements Router {
     }
   }
 
-  /** Makes a read linearizable while this host may have been removed. */
-  #confirmed<Options extends QueryOptions>(options: Options): Options {
-    if (this.#access.localReadRefusal() === undefined) return options
-    return { ...options, consistency: 'linearizable' }
+  /**
+   * Makes a read linearizable while this host may have been removed. The doubt can arise while a read waits for its
+   * replica to open, and the read is then repeated.
+   */
+  #confirmed<Options extends QueryOptions, T>(
+    options: Options,
+    read: (options: Options) => Promise<T>,
+  ): Promise<T> {
+    const isDoubted = (): boolean => this.#access.localReadRefusal() !== undefined
+    const byQuorum = (): Promise<T> => read({ ...options, consistency: 'linearizable' })
+    if (isDoubted()) return byQuorum()
+    if (this.#access.membership === 'confirmed') return read(options)
+    return read(options).then((result) => (isDoubted() ? byQuorum() : result))
+  }
+
+  #checkConfirmed(): void {
+    const doubt = this.#access.localReadRefusal()
+    if (doubt !== undefined) throw doubt
   }
 
   #check(demand: Demand): void {

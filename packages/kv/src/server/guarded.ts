@@ -140,6 +140,9 @@ function checkedLater(
   respond: Respond,
 ): Respond {
   return (reply) => {
+    // The request may have waited for a replica that has then opened without a quorum.
+    const doubt = reply.ok && needsNoQuorum(request) ? access.localReadRefusal() : undefined
+    if (doubt !== undefined) return respond(errorReply(routes.version, doubt))
     if (!access.isOn || !reply.ok) return respond(reply)
     let refusal: unknown
     try {

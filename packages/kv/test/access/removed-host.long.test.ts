@@ -28,6 +28,12 @@ test('a host that starts without the map gives clients no local read or watch un
   await cluster.kv('c').replica(0)?.takeSnapshot()
   for (const id of cluster.ids) await cluster.kill(id)
   const { kv } = await cluster.start('c')
+  // This read begins before the replica opens, and waits for it.
+  const patience = new AbortController()
+  const early = kv
+    .forCaller(undefined)
+    .get('card', { consistency: 'local', timeoutMs: 120_000, signal: patience.signal })
+    .catch(() => 'withheld')
   // The application in the host's process has the data directory anyway.
   await eventuallyPasses(async () => expect((await kv.get('card', LOCAL))?.text()).toBe('private'))
 
@@ -46,6 +52,8 @@ test('a host that starts without the map gives clients no local read or watch un
   await expect(client.get('card', LOCAL)).rejects.toMatchObject({
     code: expect.stringMatching(/^(TIMEOUT|UNAVAILABLE)$/) as string,
   })
+  patience.abort()
+  expect(await early).toBe('withheld')
 
   // The map stays down, but the shard has a quorum again.
   await cluster.start('b')
