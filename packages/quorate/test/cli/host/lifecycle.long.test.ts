@@ -16,7 +16,7 @@ import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
 import { withTopics } from '../../../src/cli/topics/connect-topics.ts'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { resolveSettings } from '../../../src/config/resolve.ts'
-import { adminAuthorization } from '../../../src/host/first-admin.ts'
+import { adminAuthorization } from '../../../src/host/admin-sign-in.ts'
 import { tellOfLeaving } from '../../../src/membership/join.ts'
 
 const MANIFEST = new URL('../../../../../deploy/kubernetes/quorate.yaml', import.meta.url)
