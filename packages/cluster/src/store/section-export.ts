@@ -9,12 +9,15 @@ import { Repartition, isMovedError } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
 import { transformed } from '../backup/records.ts'
 import { remoteSection } from '../backup/remote-section.ts'
-import { fromJson } from '../protocol/sections.ts'
+import type { SectionSummary } from '../backup/section.ts'
+import { fromJson, toJson } from '../protocol/sections.ts'
 import { encodeWithData } from '../protocol/admin.ts'
 import { tableOf } from '../routing/layouts.ts'
 import type { Layouts } from '../routing/layouts.ts'
 import { followingMoves } from './reshard/routes.ts'
+import { protocolOf } from './form-protocol.ts'
 import { RECORDS } from './section-import.ts'
+import { PER_KEY_FORMAT, WITH_CALLERS, layoutOf } from './section-manifest.ts'
 import type { ShardBackupRequest, ShardDescription } from './shard-backup.ts'
 import type { StoreAccess } from './store-access.ts'
 import { TAGS, tagged } from './tags.ts'
@@ -31,7 +34,7 @@ const REPLICA_LOST = new Set([
 ])
 
 /** The metadata that a backup stores about one shard's snapshot. */
-export interface Exported extends Pick<ShardDescription, 'version' | 'hasCallers'> {
+interface Exported extends Pick<ShardDescription, 'version' | 'hasCallers'> {
   readonly bytes: number
   /**
    * The number of stored records, or `NaN` if unknown. A host of release 0.4.0 does not report it.
@@ -63,12 +66,51 @@ export async function describeShard(
   ) as ShardDescription
 }
 
+/** Yields the records of the store's section. */
+export async function* exportStore(
+  store: StoreAccess,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, SectionSummary> {
+  await store.cluster.refresh(options)
+  const exists = await store.exists(options)
+  const { hashing, ...layout } = layoutOf(store)
+  const shards = exists ? layout.shards : 0
+  let bytes = 0
+  let records = 0
+  const sizes: number[] = []
+  let needsCallers = false
+  const { spec } = store
+  const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing }
+  if (protocolOf(spec).hasRecords && shards > 0) {
+    manifest.version = PER_KEY_FORMAT
+    yield tagged(RECORDS.layout, toJson({ shards, hashing }))
+  }
+  for (let shard = 0; shard < shards; shard++) {
+    const { version, hasCallers, size, ...exported } = yield* exportShard(
+      store,
+      shard,
+      shards,
+      options,
+    )
+    bytes += exported.bytes
+    records += exported.records
+    sizes.push(size)
+    needsCallers ||= hasCallers === true
+    if (version === undefined) continue
+    manifest.version = Math.max(manifest.version, 2)
+    manifest.storeVersion = Math.max(manifest.storeVersion, version)
+  }
+  if (needsCallers) manifest.version += WITH_CALLERS
+  const isCounted = protocolOf(spec).hasRecords && !Number.isNaN(records)
+  return { counts: { ...(isCounted && { records }), shards, bytes }, manifest }
+}
+
 /**
  * Yields the snapshot of one shard as a `begin` marker, chunks of data, and an `end` marker. If the
  * export has to start over, it yields a new `begin` marker. `index` is the shard's number, and
  * `shards` is the number of shards that the store had when the backup began.
  */
-export async function* exportShard(
+async function* exportShard(
   store: StoreAccess,
   index: ShardId,
   shards: number,

@@ -8,52 +8,23 @@ import type { CallOptions, ShardId } from '@quorate/core'
 import { inTurns } from '@quorate/runtime/internal'
 import type { Discarded } from '../backup/api.ts'
 import { Discards } from '../backup/discards.ts'
-import { fromJson, toJson } from '../protocol/sections.ts'
+import { fromJson } from '../protocol/sections.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from '../backup/section.ts'
-import { fingerprint } from '../routing/fingerprint.ts'
-import { tableOf } from '../routing/layouts.ts'
 import { CallerSupport } from './caller-support.ts'
 import type { RestoreStep } from './restorable-machine.ts'
-import { describeShard, exportShard, sendBackupRequest } from './section-export.ts'
+import { describeShard, exportStore, sendBackupRequest } from './section-export.ts'
 import {
   RECORDS,
   importRepartitioned,
   importSnapshots,
   repartitionedSizes,
 } from './section-import.ts'
+import { PER_KEY_FORMAT, WITH_CALLERS, layoutOf } from './section-manifest.ts'
+import type { Manifest } from './section-manifest.ts'
 import { ShardUpload } from './shard-upload.ts'
-import { tagged } from './tags.ts'
 import { protocolOf } from './form-protocol.ts'
 import { servingUnder } from './store-access.ts'
 import type { ServingShards, StoreAccess } from './store-access.ts'
-
-const PER_KEY_FORMAT = 3
-/**
- * Added to the manifest's `version` if any shard has the tables of idempotency keys and per-user
- * byte counts. Release 0.4.0 cannot read these tables, and the higher number makes it refuse the
- * backup.
- */
-const WITH_CALLERS = 2
-
-interface Manifest {
-  /**
-   * The number of the section's format. For a store with `initial`, it is the highest format number
-   * among the snapshots, which is 1 or 2. For a store with `perKey`, it is 3, so that release
-   * 0.3.0, which does not support `perKey`, refuses the backup. In both cases, `WITH_CALLERS` may
-   * have been added to the number.
-   */
-  readonly version: number
-  /**
-   * The highest version of the store's definition that any shard has been migrated to. If this
-   * field is absent, the version is 1.
-   */
-  readonly storeVersion: number
-  readonly shards: number
-  /** The fingerprint of the partitioner. */
-  readonly hashing: number
-  /** The size of each shard as the quota counts it, in bytes. */
-  readonly sizes?: readonly number[]
-}
 
 /** The shards into which a backup is restored. */
 type Target = ServingShards & Pick<Manifest, 'hashing'>
@@ -69,38 +40,8 @@ export class StoreSection implements BackupSection {
     this.#store = store
   }
 
-  async *export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
-    const exists = await this.#exists(options)
-    const { hashing, ...layout } = this.#layout()
-    const shards = exists ? layout.shards : 0
-    let bytes = 0
-    let records = 0
-    const sizes: number[] = []
-    let needsCallers = false
-    const { spec } = this.#store
-    const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing }
-    if (protocolOf(spec).hasRecords && shards > 0) {
-      manifest.version = PER_KEY_FORMAT
-      yield tagged(RECORDS.layout, toJson({ shards, hashing }))
-    }
-    for (let shard = 0; shard < shards; shard++) {
-      const { version, hasCallers, size, ...exported } = yield* exportShard(
-        this.#store,
-        shard,
-        shards,
-        options,
-      )
-      bytes += exported.bytes
-      records += exported.records
-      sizes.push(size)
-      needsCallers ||= hasCallers === true
-      if (version === undefined) continue
-      manifest.version = Math.max(manifest.version, 2)
-      manifest.storeVersion = Math.max(manifest.storeVersion, version)
-    }
-    if (needsCallers) manifest.version += WITH_CALLERS
-    const isCounted = protocolOf(spec).hasRecords && !Number.isNaN(records)
-    return { counts: { ...(isCounted && { records }), shards, bytes }, manifest }
+  export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
+    return exportStore(this.#store, options)
   }
 
   async check(
@@ -225,31 +166,15 @@ export class StoreSection implements BackupSection {
       )
   }
 
-  async #exists(options: CallOptions): Promise<boolean> {
-    await this.#store.cluster.refresh(options)
-    return this.#store.exists(options)
-  }
-
-  /**
-   * Returns the store's number of shards and the fingerprint of its partitioner. While a reshard is
-   * running, these are the values from before the reshard, because the new shards do not cover all
-   * keys yet.
-   */
-  #layout(): Pick<Manifest, 'shards' | 'hashing'> {
-    const { spec, routes } = this.#store
-    const layouts = routes.layouts()
-    const table = layouts ? tableOf(layouts.hash, layouts.complete.shards) : spec.partitioner
-    return { shards: table.shards, hashing: protocolOf(spec).storedHashing(fingerprint(table)) }
-  }
-
   async #target(options: CallOptions): Promise<Target> {
-    await this.#exists(options)
+    await this.#store.cluster.refresh(options)
+    await this.#store.exists(options)
     const layouts = this.#store.routes.layouts()
     if (layouts?.isRunning === true)
       throw new QuorateError(
         'CONFLICT',
         `store "${this.#store.spec.name}" is being resharded: restore it once that is complete`,
       )
-    return { ...servingUnder(this.#store, layouts), ...this.#layout() }
+    return { ...servingUnder(this.#store, layouts), ...layoutOf(this.#store) }
   }
 }
