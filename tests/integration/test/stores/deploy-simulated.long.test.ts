@@ -62,4 +62,8 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
       expect(await deploy(consensus, seed)).toBe(true)
     },
   )
+
+  test('the failure of a stopped command does not discard the work of the next slow timer', async () => {
+    expect(await deploy(consensus, 623_203_177)).toBe(true)
+  })
 })

@@ -270,9 +270,12 @@ export class SlowFunctions {
   /**
    * Returns another host's slow command or migration that needs the group's state to stay at
    * `revision`. If the state changed, the work of that function would be lost.
+   *
+   * A stopped function holds the state briefly too. Its host is about to log the failure, and that
+   * entry would discard the work of the next slow function.
    */
   holderOf(group: GroupId, revision: LogIndex): RemoteRun | undefined {
-    const waitMs = { running: SILENCE_MS, returned: GRACE_MS, stopped: 0 }
+    const waitMs = { running: SILENCE_MS, returned: GRACE_MS, stopped: SILENCE_MS }
     const needs = (run: Run): boolean =>
       run.kind !== 'query' && run.group === group && run.revision >= revision
     return this.#find((run, silentMs) => needs(run) && silentMs < waitMs[run.state])
