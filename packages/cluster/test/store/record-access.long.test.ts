@@ -1,5 +1,6 @@
 // The operator's access to records, and internal queries, on simulated hosts.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { DiskRecords } from '../../../runtime/src/program/disk/disk-records.ts'
 import { BackupJob } from '../../src/backup/job.ts'
 import { writeBackup } from '../../src/backup/backup.ts'
 import { verifyBackup } from '../../src/backup/verify.ts'
@@ -75,6 +76,19 @@ test.each(['raft', 'paxos'])('with %s, edits that race with commands lose no upd
     algorithm,
   ),
 )
+
+test('every document of a request is written, although a shard takes only one at a time', () =>
+  simulated(hosting('abc'), async ({ on }) => {
+    const pause = vi.spyOn(DiskRecords.prototype, 'needsPause', 'get').mockReturnValue(true)
+    onTestFinished(() => pause.mockRestore())
+    const { part } = on('a')
+    await part.key('k2').add()
+    const documents = [1, 2, 3].map((count) => ({ key: `k${count}`, state: { count } }))
+    const write = { op: 'write', documents, overwrite: false } as const
+    const { outcomes } = await gatewayOf(part).records(write, TIMEOUT_MS)
+    expect(outcomes).toMatchObject(['created', { code: 'CONFLICT' }, 'created'])
+    expect(await Promise.all(documents.map(({ key }) => part.key(key).raw()))).toEqual([1, 1, 3])
+  }))
 
 test('a server that authorizes only timers refuses access to records', () =>
   simulated(hosting('abc'), async (world) => {

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import type { Batch } from '../../src/program/batches/batch.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
+import { planWrites } from '../../src/program/store/records/record-admin.ts'
 import { timerRows } from '../../src/program/store/timers/timer-rows.ts'
 import { STATE_DEPTH_MAX } from '../../src/json/values.ts'
 import { KEY_BYTES_MAX } from '../../src/program/state/placement.ts'
@@ -136,6 +137,15 @@ test.each(['timers', 'records'])(
     expect(Math.max(...sizes)).toBeLessThan(12)
   },
 )
+
+test('a request to delete large records loads only some of them, and leaves the rest to its sender', async () => {
+  const twins = await withLargeRecords()
+  const documents = KEYS.map((key) => ({ key, state: null }))
+  const request = { type: 'write', documents, overwrite: true, resendsRest: true } as const
+  const { outcomes } = planWrites(twins.disk, request)
+  expect(new Set(outcomes)).toEqual(new Set(['deleted']))
+  expect(cached(twins)).toBeLessThan(12)
+})
 
 test('a replay of short entries does not hold all the large records that they change', async () => {
   const twins = await withLargeRecords()

@@ -111,14 +111,20 @@ class RecordCall {
         )
       }
       await inGroups([...byShard], async ([shard, documents]) => {
-        const part = { ...request, documents: [...documents.values()] }
-        const result =
-          empty === undefined
-            ? await this.#ask<WriteResult>(serving, shard, part)
-            : planWrites(empty, { ...part, type: 'write' })
-        for (const [index, at] of [...documents.keys()].entries())
-          outcomes[at] = result.outcomes[index] as WriteOutcome
-        growths.push([shard, result.growth])
+        while (documents.size > 0) {
+          const part = { ...request, documents: [...documents.values()], resendsRest: true }
+          const result =
+            empty === undefined
+              ? await this.#ask<WriteResult>(serving, shard, part)
+              : planWrites(empty, { ...part, type: 'write' })
+          const positions = [...documents.keys()]
+          for (const [index, outcome] of result.outcomes.entries()) {
+            const at = positions[index] as number
+            outcomes[at] = outcome
+            documents.delete(at)
+          }
+          growths.push([shard, result.growth])
+        }
       })
     })
     const unrelated = request.documents.filter(({ state }) =>

@@ -30,6 +30,11 @@ export interface WriteRequest {
   readonly documents: readonly RecordDocument[]
   /** Whether a document without `etag` may replace or delete a record. */
   readonly overwrite: boolean
+  /**
+   * Whether the sender repeats the documents that get no outcome. Small documents can name large
+   * records, so a shard on disk then stops once it has loaded as much as it should hold at a time.
+   */
+  readonly resendsRest?: boolean | undefined
 }
 
 /** Why a document was not written. */
@@ -41,7 +46,7 @@ interface Refusal {
 export type WriteOutcome = 'created' | 'replaced' | 'deleted' | 'unchanged' | Refusal
 
 export interface WriteResult {
-  /** One outcome per document, in the order of the request. */
+  /** One outcome per document, in the order of the request. See also `resendsRest`. */
   readonly outcomes: readonly WriteOutcome[]
   /** The change in the shard's size, in bytes. */
   readonly growth: number
@@ -69,14 +74,14 @@ export function writeRecords(runner: CommandRunner, request: WriteRequest): Writ
  */
 export function planWrites(
   machine: ProgramMachine,
-  { documents, overwrite }: WriteRequest,
+  { documents, overwrite, resendsRest }: WriteRequest,
   write?: (key: string, after: StoredRecord | undefined) => void,
 ): WriteResult {
   const { state, records } = machine
   const seenTasks = new Set<string>()
   const [added, removed] = [new Shapes(), new Shapes()]
   let growth = 0
-  const outcomes = documents.map((document): WriteOutcome => {
+  const outcomeOf = (document: RecordDocument): WriteOutcome => {
     const { key } = document
     const message = mismatchOf(machine, document) ?? sharedTaskOf(machine, document, seenTasks)
     if (message !== undefined) return { code: 'INVALID_ARGUMENT', message }
@@ -85,7 +90,12 @@ export function planWrites(
     growth += added.measure(state, key, after) - removed.measure(state, key, records.get(key))
     write?.(key, after)
     return outcome
-  })
+  }
+  const outcomes: WriteOutcome[] = []
+  for (const document of documents) {
+    outcomes.push(outcomeOf(document))
+    if (resendsRest === true && records.needsPause) break
+  }
   return { outcomes, growth }
 }
 
