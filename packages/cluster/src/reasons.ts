@@ -10,6 +10,12 @@ export const REASONS = [
   'unchecked-host',
   // The host serves blobs, but has none of that name.
   'no-such-blob',
+  // An end user has exceeded a limit that applies to each user.
+  'user-limit',
+  // The address is an end-user port, which does not serve this client or request.
+  'end-user-port',
+  // An option of the server refuses the request, and the message names that option.
+  'server-option',
 ] as const
 
 export type Reason = (typeof REASONS)[number]

@@ -10,8 +10,6 @@ import type { Limits } from './options.ts'
  */
 const IDLE_MS = 60_000
 const SESSIONS_PER_SECOND = 1
-/** The prefix of every error message about a per-user limit. */
-export const USER_LIMIT = 'a user is limited to'
 
 /**
  * A token bucket. Its balance can go negative, so that a batch with more calls than the burst size
@@ -145,5 +143,8 @@ export class Accounts {
 }
 
 function exceeded(limit: string, retryable: boolean): QuorateError {
-  return new QuorateError('LIMIT_EXCEEDED', `${USER_LIMIT} ${limit}`, { retryable })
+  return new QuorateError('LIMIT_EXCEEDED', `a user is limited to ${limit}`, {
+    retryable,
+    details: { reason: 'user-limit' },
+  })
 }

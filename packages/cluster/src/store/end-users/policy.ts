@@ -10,7 +10,6 @@ import { decodeStreamFrame } from '../../streams/stream-frame.ts'
 import { MESSAGE_BYTES, checkSize } from '../remote/protocol.ts'
 import type { StoreRequest, StoreWelcome } from '../remote/protocol.ts'
 import type { SessionPolicy } from '../remote/session-policy.ts'
-import { USER_LIMIT } from './accounts.ts'
 import type { Account } from './accounts.ts'
 
 /** The request kinds that end users may send. A new kind is refused until it is listed here. */
@@ -71,7 +70,7 @@ export class EndUserPolicy implements SessionPolicy {
     account.admit()
     if (!KINDS.includes(kind)) {
       const message = `an end-user port serves only calls and subscriptions, not "${kind}": use the client port`
-      throw new QuorateError('UNAUTHORIZED', message)
+      throw new QuorateError('UNAUTHORIZED', message, { details: { reason: 'end-user-port' } })
     }
     checkSize(payload.length, callBytesMax + (kind === 'stream' ? 2 * MESSAGE_BYTES : 0))
     if (kind === 'commands')
@@ -104,12 +103,13 @@ export class EndUserPolicy implements SessionPolicy {
     return { ...welcome, host: '', commandBytesMax }
   }
 
-  error({ code, message, retryable }: ReplyError): ReplyError {
+  error({ code, message, retryable, reason }: ReplyError): ReplyError {
     // A retryable error is either about a per-user limit or about an overloaded cluster, such as a
     // full queue. In the second case the message describes the cluster, so hide it.
-    const isOverload = retryable && !message.startsWith(USER_LIMIT)
-    const shown = CALLER_ERRORS.includes(code) && !isOverload ? message : HIDDEN
-    return { code, message: shown, retryable, leader: undefined, epoch: 0 }
+    const isOverload = retryable && reason !== 'user-limit'
+    const shown =
+      CALLER_ERRORS.includes(code) && !isOverload ? { message, reason } : { message: HIDDEN }
+    return { code, ...shown, retryable, leader: undefined, epoch: 0 }
   }
 
   /**

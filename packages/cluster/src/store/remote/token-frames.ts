@@ -25,7 +25,9 @@ const REQUEST_BYTES_MAX = 128
  */
 export function tokenRequest(): Uint8Array {
   const frames = new FrameBuilder()
-  const refusal = new QuorateError('UNAUTHORIZED', 'an end-user port needs a token')
+  const refusal = new QuorateError('UNAUTHORIZED', 'an end-user port needs a token', {
+    details: { reason: 'end-user-port' },
+  })
   frames.reply(MESSAGE_RECORD, okReply(0, new Uint8Array(0)))
   frames.reply(WELCOME_RECORD, errorReply(0, refusal))
   return frames.take()

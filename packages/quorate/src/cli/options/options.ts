@@ -150,12 +150,9 @@ export async function connected<Client>(
   })
 }
 
-function namesItsCause({ details, message }: QuorateError): boolean {
-  const { reason } = details
+function namesItsCause({ details: { reason } }: QuorateError): boolean {
   return (
-    reason === 'credential-expired' ||
-    reason === 'no-credentials' ||
-    message.includes('allowCluster')
+    reason === 'credential-expired' || reason === 'no-credentials' || reason === 'server-option'
   )
 }
 

@@ -100,7 +100,7 @@ async function connectComposed(
 
 /** Whether a server of custom stores has turned the command down. An end-user port is no place for it at all. */
 function isRefusal(error: unknown): boolean {
-  if (isQuorateError(error, 'UNAUTHORIZED')) return !error.message.includes('end-user port')
+  if (isQuorateError(error, 'UNAUTHORIZED')) return error.details['reason'] !== 'end-user-port'
   return isQuorateError(error) && 'isOldHost' in error.details
 }
 
