@@ -16,6 +16,8 @@ export const REASONS = [
   'end-user-port',
   // An option of the server refuses the request, and the message names that option.
   'server-option',
+  // The client has reached a cluster that is neither its own, nor restored from its own.
+  'other-cluster',
 ] as const
 
 export type Reason = (typeof REASONS)[number]

@@ -46,7 +46,8 @@ export interface BackupOptions extends CallOptions {
   /**
    * Sections to omit, such as `keys`, `users` or `blobs`.
    *
-   * In a restore, `versions` skips raising the key versions.
+   * A backup fails unless this also names each group of `replicate` or `createReplica` that no section covers;
+   * `room-*` names all groups with that prefix. In a restore, `versions` skips raising the key versions.
    */
   readonly skip?: readonly string[] | undefined
   /**
@@ -82,6 +83,12 @@ export interface RestoreOptions<K = Key> extends Omit<BackupOptions, 'deferRecor
   /** Restores only the keys with this prefix: no other section, and versions are not raised. Must not be empty. */
   readonly prefix?: K | undefined
   /**
+   * Users that get their password, tokens and permissions from the backup, even if those were revoked; `*` names all.
+   *
+   * @defaultValue Existing users are unchanged, also with `overwrite`, and removed users stay removed.
+   */
+  readonly users?: readonly string[] | undefined
+  /**
    * Runs the checks and resolves with what would be restored and discarded, without writing.
    *
    * @defaultValue `false`
@@ -102,15 +109,17 @@ export interface BackupSchedule {
    * Stores a backup where it survives the hosts, and resolves once it is durable.
    *
    * It must read the whole stream. If it throws, the backup does not count, and is retried. The same applies
-   * if it neither reads nor returns for `everyMs`, and at least ten minutes.
+   * if it neither reads nor returns for ten minutes.
    */
   readonly write: (stream: AsyncIterable<Uint8Array>, backup: ScheduledBackup) => Promise<unknown>
+  /** Sections and groups to omit, as in {@link BackupOptions.skip}. A backup without them counts as complete. */
+  readonly skip?: readonly string[] | undefined
 }
 
 /** The second argument of {@link BackupSchedule.write}. */
 export interface ScheduledBackup {
   /** A file name with the time and the cluster ID, such as `20270105T093000Z-4f1c9a.qbk`. Names sort by time. */
   readonly name: string
-  /** Aborts when the host shuts down. */
+  /** Aborts when the attempt fails or stalls, or the host shuts down. */
   readonly signal: AbortSignal
 }

@@ -1,5 +1,5 @@
 // The validated options and the progress of one backup or restore.
-import { QuorateError, abortError, encodeUtf8, flatPrefix } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8, flatPrefix, isQuorateError } from '@quorate/core'
 import type { CallOptions, Key, KeyPart } from '@quorate/core'
 import type { OptionNames } from '@quorate/core/internal'
 import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } from './api.ts'
@@ -7,6 +7,9 @@ import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } f
 const TIMEOUT_MS = 60_000
 /** These names are valid in `skip` even if the cluster has no such data, so that one script fits all clusters. */
 const BUILT_IN = ['keys', 'users', 'topics', 'blobs', 'versions']
+
+/** The `skip` of a schedule. It defines a complete backup, and may name data that the cluster does not have. */
+export const SCHEDULED_SKIP: unique symbol = Symbol.for('@quorate/scheduled-skip')
 
 /** The options that a restore accepts. */
 export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
@@ -17,6 +20,7 @@ export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
   compress: true,
   overwrite: true,
   prefix: true,
+  users: true,
   dryRun: true,
   confirm: true,
 }
@@ -29,25 +33,38 @@ export class BackupJob {
   readonly compress: boolean
   readonly skip: readonly string[]
   readonly prefix: Uint8Array | undefined
+  readonly users: readonly string[]
   readonly dryRun: boolean
   readonly confirm: RestoreOptions['confirm']
   readonly deferRecord: BackupOptions['deferRecord']
   progress: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
   /** Whether data is left out, so that a backup does not count as the cluster's last one. */
   isPartial = false
+  /** In a restore: the cluster IDs of the backup, from its header on. */
+  origin: readonly string[] = []
+  /** In a backup: the groups that `skip` leaves out. */
+  skippedGroups: readonly string[] = []
+  readonly #scheduledSkip: readonly string[]
   readonly #onProgress: RestoreOptions['onProgress']
 
   constructor({
     signal,
     timeoutMs = TIMEOUT_MS,
     skip = [],
+    users = [],
+    [SCHEDULED_SKIP]: scheduledSkip = [],
     ...options
-  }: BackupOptions & RestoreOptions<Key | readonly KeyPart[]>) {
+  }: BackupOptions &
+    RestoreOptions<Key | readonly KeyPart[]> & { readonly [SCHEDULED_SKIP]?: readonly string[] }) {
     const { dryRun = false, confirm, deferRecord } = options
     const flat = flatPrefix(options.prefix)
     const prefix = typeof flat === 'string' ? encodeUtf8(flat) : flat
     if (!Array.isArray(skip))
       throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
+    if (!Array.isArray(users))
+      throw invalid(`users must be an array such as ['shop'], got a ${typeof users}`)
+    if (users.length > 0 && (prefix !== undefined || skip.includes('users')))
+      throw invalid('users (--users) must not be combined with prefix, or with skipping users')
     if (typeof dryRun !== 'boolean')
       throw invalid(`dryRun must be a boolean, got a ${typeof dryRun}`)
     for (const [name, value] of Object.entries({ confirm, deferRecord })) {
@@ -67,7 +84,9 @@ export class BackupJob {
     this.call = { signal, timeoutMs }
     this.overwrite = options.overwrite === true
     this.compress = options.compress !== false
-    this.skip = skip
+    this.skip = [...skip, ...scheduledSkip]
+    this.#scheduledSkip = scheduledSkip
+    this.users = users
     this.#onProgress = options.onProgress
   }
 
@@ -80,11 +99,41 @@ export class BackupJob {
   checkSkip(names: readonly string[], what: 'backup' | 'restore'): void {
     const skipped = this.dryRun ? 'would skip' : 'skipped'
     for (const name of new Set(this.skip)) {
-      if (names.includes(name)) this.warnPartial(`the ${what} ${skipped} ${name}, as requested`)
-      else if (!BUILT_IN.includes(name)) {
+      const isScheduled = this.#scheduledSkip.includes(name)
+      const isGroup = what === 'backup' && (this.skippedGroups.includes(name) || /\*$/.test(name))
+      if (names.includes(name)) {
+        this.isPartial ||= !isScheduled
+        this.warn(`the ${what} ${skipped} ${name}, as requested`)
+      } else if (!BUILT_IN.includes(name) && !isScheduled && !isGroup) {
         const message = `cannot skip ${JSON.stringify(name)}: the sections are ${names.join(', ')}`
         throw invalid(message)
       }
+    }
+  }
+
+  /** Refuses names in `users` that the manifest of the backup's users lacks. */
+  checkUsers(manifest: unknown): void {
+    const names: readonly unknown[] = Array.isArray(manifest) ? manifest : []
+    const unknown = this.users.find((name) => name !== '*' && !names.includes(name))
+    if (unknown === undefined) return
+    throw invalid(`the backup has no user ${JSON.stringify(unknown)}: correct users (--users)`)
+  }
+
+  /** Ends a restore of a whole cluster: has the target record those IDs of the backup that are not `known` there. */
+  async recordOrigin(
+    done: BackupProgress,
+    known: readonly string[],
+    record: (ids: readonly string[]) => Promise<unknown>,
+  ): Promise<BackupProgress> {
+    const ids = this.origin.filter((id) => !known.includes(id))
+    if (this.dryRun || this.prefix !== undefined || ids.length === 0) return done
+    try {
+      await record(ids)
+      return done
+    } catch (error) {
+      if (!isQuorateError(error)) throw error
+      const warning = `the restore is complete, but running clients of the original cluster must be restarted: ${error.message}`
+      return { ...done, warnings: [...(done.warnings ?? []), warning] }
     }
   }
 

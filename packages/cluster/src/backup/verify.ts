@@ -19,7 +19,7 @@ export interface BackupContents {
   /** The highest revision of a key shard. */
   readonly revision: number
   readonly sections: ReadonlyMap<string, SectionSummary>
-  /** The positions, among all `section` blocks, of those that have a summary. The others were interrupted. */
+  /** The positions, among all `section` blocks, of the last section of each name that has a summary. The others were interrupted or replaced. */
   readonly finished: ReadonlySet<number>
   /** The settled previews, by section. */
   readonly previews?: ReadonlyMap<string, Preview>
@@ -41,7 +41,7 @@ export async function verifyBackup(
   const whole: number[] = []
   const sections = new Map<string, SectionSummary>()
   const previews = new Map<string, Preview>()
-  const finished = new Set<number>()
+  const finished = new Map<string, number>()
   let position = -1
   let header: BackupHeader | undefined
   let [state, entries, revision, name] = [-1, 0, 0, '']
@@ -51,8 +51,10 @@ export async function verifyBackup(
     // The cursor advances past the last block, so that the reader refuses trailing bytes.
     while (cursor.block !== undefined) {
       const { block } = cursor
-      if (block.type === 'header') header = block.header
-      else if (block.type === 'begin') {
+      if (block.type === 'header') {
+        header = block.header
+        job.origin = header.clusterIds ?? []
+      } else if (block.type === 'begin') {
         state++
         revision = Math.max(revision, block.revision)
         whole.length = Math.max(0, whole.length - block.replaced)
@@ -64,7 +66,7 @@ export async function verifyBackup(
         position++
       } else if (block.type === 'summary') {
         sections.set(name, block.summary)
-        finished.add(position)
+        finished.set(name, position)
       } else if (block.type === 'complete') entries = block.entries
       await cursor.advance()
       if (block.type !== 'section' || !job.includes(name)) continue
@@ -77,13 +79,14 @@ export async function verifyBackup(
   } finally {
     await cursor.close()
   }
+  job.checkUsers(sections.get('users')?.manifest)
   return {
     header: defined(header, 'the first block is the header'),
     whole: new Set(whole),
     entries,
     revision,
     sections,
-    finished,
+    finished: new Set(finished.values()),
     previews,
   }
 }

@@ -2,12 +2,14 @@
 import type { OptionNames } from '@quorate/core/internal'
 import { checkOptionNames } from '@quorate/core/internal'
 import type { Cluster } from '../api/cluster.ts'
+import type { HostIdentity } from '../identity/host-identity.ts'
 import { withMapHosts } from '../map/map-group.ts'
+import { clusterIdsOf } from '../protocol/lineage.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from './api.ts'
 import { writeBackup } from './backup.ts'
 import { kindsWithData, uncoveredKinds } from './coverage.ts'
 import { BackupJob, RESTORE_OPTIONS } from './job.ts'
-import { omittedGroups, warnOfOmittedGroups } from './omitted-groups.ts'
+import { checkOmittedGroups, omittedGroups } from './omitted-groups.ts'
 import { restoreBackup } from './restore.ts'
 import { backupSections } from './section.ts'
 import { verifyBackup } from './verify.ts'
@@ -25,15 +27,17 @@ const BACKUP: OptionNames<BackupOptions> = {
 export async function* backUpCluster(
   { host, name, admin }: Cluster,
   options: BackupOptions,
-  record: () => Promise<void>,
+  identity: HostIdentity,
 ): AsyncGenerator<Uint8Array> {
   checkOptionNames('backup', options, BACKUP)
   const job = new BackupJob(options)
   const map = await admin.placement(job.call)
-  warnOfOmittedGroups(job, await omittedGroups({ host, name }, withMapHosts(map), job.call))
+  checkOmittedGroups(job, await omittedGroups({ host, name }, withMapHosts(map), job.call))
   const kinds = kindsWithData(map)
   const sections = backupSections(host)
-  const origin = { cluster: host.cluster, store: name, shards: 0 }
+  const clusterIds = clusterIdsOf(identity.lineage)
+  const origin = { cluster: host.cluster, clusterIds, store: name, shards: 0 }
+  const record = (): Promise<void> => identity.recordBackup()
   yield* writeBackup({ origin, sections, required: uncoveredKinds(kinds, sections), record }, job)
 }
 
@@ -42,9 +46,11 @@ export async function restoreCluster(
   { host }: Cluster,
   source: BackupSource,
   options: RestoreOptions,
+  identity: HostIdentity,
 ): Promise<BackupProgress> {
   checkOptionNames('restore', options, RESTORE_OPTIONS)
   const job = new BackupJob(options)
   const target = { sections: backupSections(host) }
-  return restoreBackup(target, source, await verifyBackup(source, job, target), job)
+  const done = await restoreBackup(target, source, await verifyBackup(source, job, target), job)
+  return job.recordOrigin(done, clusterIdsOf(identity.lineage), (ids) => identity.recordOrigin(ids))
 }

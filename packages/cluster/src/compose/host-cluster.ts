@@ -7,12 +7,13 @@ import type { Host } from '@quorate/runtime'
 import { withPeerFaults } from '@quorate/runtime/internal'
 import type { ClusterAdmin } from '../api/admin.ts'
 import type { Cluster, ClusterService, ClusterView } from '../api/cluster.ts'
-import { omittedGroups } from '../backup/omitted-groups.ts'
+import { firstGroups, omittedGroups } from '../backup/omitted-groups.ts'
 import { unregisterSections } from '../backup/section.ts'
 import type { KindHandle, OpenShard, ShardCallOptions, ShardKind } from '../api/sets.ts'
 import type { ClusterStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
+import type { Lineage } from '../protocol/lineage.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { setOf, shardName } from '../map/shards.ts'
 import { OperatedStore } from '../operate/operated-store.ts'
@@ -193,12 +194,12 @@ export class HostCluster implements Cluster {
       clusterStatus(store, sets, placement, { zones, consensus: identity.consensus }, options),
       omittedGroups(this, Object.keys(placement.hosts), { ...options, timeoutMs }),
     ])
-    return groups.length === 0 ? status : { ...status, omittedGroups: groups }
+    return groups.length === 0 ? status : { ...status, omittedGroups: firstGroups(groups) }
   }
 
-  /** Identifies the cluster to remote clients; empty until this host knows it. */
-  clusterIds(): readonly string[] {
-    return this.#parts.identity.published.cluster
+  /** Identifies the cluster to remote clients. */
+  lineage(): Lineage {
+    return this.#parts.identity.lineage
   }
 
   /** Ends all calls. Later calls fail with `reason`. */

@@ -61,6 +61,8 @@ export interface HostRecord {
   readonly isResharded?: true | undefined
   /** The first host that was added to one or two initial members. Release 0.8.0 and earlier did not record it. */
   readonly grownBy?: NodeId | undefined
+  /** The IDs of the clusters whose backups were restored here, and of their predecessors. */
+  readonly restoredFrom?: readonly string[] | undefined
   readonly backup?: LastBackup | undefined
   /** The custom stores that have their records in a database, each with the token of that database. */
   readonly databases?: readonly (readonly [store: string, token: string])[] | undefined
@@ -132,13 +134,22 @@ export function withAlgorithms(
   return { ...record, algorithms: [...new Set([...(record.algorithms ?? []), ...used])] }
 }
 
+/** Adds the IDs of clusters that this cluster was restored from. */
+export function withOrigin(record: HostRecord, ids: readonly string[] | undefined): HostRecord {
+  if (ids === undefined) return record
+  return { ...record, restoredFrom: [...new Set([...(record.restoredFrom ?? []), ...ids])] }
+}
+
 /** Adds what an accepted peer knows. A new disk belongs to no cluster yet, so only its id is exchanged. */
 export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
   const met = withDisks(own, [{ host, disk: record.disk, generation: 0 }])
   if (own.state === 'new' || record.state === 'new') return met
   const cluster = [...new Set([...own.cluster, ...record.cluster])].sort()
   return {
-    ...withAlgorithms(withDisks(met, record.disks), record.algorithms),
+    ...withOrigin(
+      withAlgorithms(withDisks(met, record.disks), record.algorithms),
+      record.restoredFrom,
+    ),
     cluster,
     backup: laterBackup(own.backup, record.backup),
     layout: own.layout ?? record.layout,

@@ -1,13 +1,16 @@
-// Takes a backup in each period, on the host that leads the cluster's first group.
+// Takes a backup in each period, on the host that leads the cluster's first group. If that fails, the group's other
+// voters take turns.
 //
 // The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
-import { QuorateError } from '@quorate/core'
-import type { Timer } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
+import type { NodeId, Timer, Unsubscribe } from '@quorate/core'
 import { backoffMs, checkInteger, checkOptionNames, isoTime } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { within } from '@quorate/runtime/internal'
 import type { BackupOptions, BackupProgress, BackupSchedule } from '../backup/api.ts'
+import { SCHEDULED_SKIP } from '../backup/job.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
+import { fromJson, toJson } from '../protocol/sections.ts'
 
 const CHECK_EVERY_MS = 1_000
 const RETRY_MS = { first: 1_000, max: 300_000 }
@@ -18,8 +21,11 @@ const EMPTY_MS = 10_000
  * It is below the hour after which `QuorateBackupOld` fires.
  */
 const FIRST_BACKUP_MS = 1_800_000
-/** A backup that has read nothing for this long, and for a period, has failed. */
+/** A `write` that has neither read nor returned for this long has failed. */
 const STALLED_MS = 600_000
+/** A store that no host runs is left out after this many failures, since its hosts may only be starting. */
+const FAILURES_BEFORE_PARTIAL = 3
+const ASK_TIMEOUT_MS = 3_000
 /** A backup of more bytes than this is taken to have data, so that the check need not read it to its end. */
 const EMPTY_BYTES_MAX = 1_048_576
 
@@ -39,7 +45,10 @@ export function checkBackupSchedule(schedule: BackupSchedule | undefined): void 
     const message = 'backup must be { everyMs, write }, where write stores the stream'
     throw new QuorateError('INVALID_OPTIONS', message)
   }
-  checkOptionNames('backup', schedule, { everyMs: true, write: true })
+  checkOptionNames('backup', schedule, { everyMs: true, write: true, skip: true })
+  const { skip = [] } = schedule
+  if (!Array.isArray(skip) || skip.some((name) => typeof name !== 'string'))
+    throw new QuorateError('INVALID_OPTIONS', "backup.skip must be an array such as ['blobs']")
   checkInteger('backup.everyMs', schedule.everyMs, CHECK_EVERY_MS)
 }
 
@@ -47,21 +56,35 @@ export class BackupScheduler {
   readonly #subject: BackupSubject
   readonly #schedule: BackupSchedule
   readonly #closed = new AbortController()
+  readonly #stopServing: Unsubscribe
   #timer: Timer | undefined
+  #upload: AbortController | undefined
+  /** The failed attempts of this host since the cluster's last complete backup. */
   #failures = 0
+  #partialAtMs = -Infinity
+  /** The time that `write` gets after the end of the stream. It grows, since `write` may begin a long upload only then. */
+  #finishMs = STALLED_MS
   /** What this host has last found while it waited for the first backup. */
   #data: 'unknown' | 'none' | 'found' = 'unknown'
 
   constructor(subject: BackupSubject, schedule: BackupSchedule) {
     this.#subject = subject
     this.#schedule = schedule
+    this.#stopServing = subject.host.serve(this.#service, () => toJson(this.#failures))
     this.#checkAfter(CHECK_EVERY_MS)
   }
 
   /** Aborts a running backup. Another host repeats it. */
   close(): void {
+    if (this.#closed.signal.aborted) return
     this.#timer?.cancel()
+    this.#stopServing()
     this.#closed.abort()
+    this.#upload?.abort()
+  }
+
+  get #service(): string {
+    return `backups-${this.#subject.group}`
   }
 
   #checkAfter(delayMs: number): void {
@@ -80,12 +103,33 @@ export class BackupScheduler {
       this.#endAlarm()
       return CHECK_EVERY_MS
     }
-    if (!(await this.#isLeader()) || !this.#isDue()) return CHECK_EVERY_MS
+    if (!(await this.#hasTurn()) || !this.#isDue()) return CHECK_EVERY_MS
+    try {
+      return await this.#backUpAll()
+    } catch (error) {
+      const missing = isQuorateError(error, 'UNAVAILABLE') && error.details['missing']
+      if (!Array.isArray(missing) || this.#failures < FAILURES_BEFORE_PARTIAL) throw error
+      return this.#backUpWithout(missing as string[])
+    }
+  }
+
+  /** Stores the other data once in each period, while a store has been removed from the hosts but not from the cluster. */
+  async #backUpWithout(missing: readonly string[]): Promise<number> {
+    const { clock } = this.#subject.host
+    const { everyMs } = this.#schedule
+    if (clock.now() - this.#partialAtMs >= everyMs) {
+      await this.#backUp(missing)
+      this.#partialAtMs = clock.now()
+    }
+    return Math.min(everyMs, RETRY_MS.max)
+  }
+
+  async #backUpAll(): Promise<number> {
     const { everyMs } = this.#schedule
     const isFirst = this.#subject.identity.record.backup === undefined
     const delayMs = isFirst && this.#data !== 'found' ? await this.#firstDelayMs() : 0
     if (delayMs > 0) return Math.min(everyMs, delayMs)
-    await this.#backUp()
+    await this.#backUp([])
     // Another host may have recorded the time, and this one may not know it yet.
     return everyMs
   }
@@ -111,13 +155,40 @@ export class BackupScheduler {
     return Math.abs(sinceMs) >= this.#schedule.everyMs
   }
 
-  /** The barrier wakes a hibernating group, and fails for a leader that has been replaced. */
-  async #isLeader(): Promise<boolean> {
+  /**
+   * The turn is with the voter that has failed least often, and among equals with the leader. The barrier wakes a hibernating
+   * group, and fails for a leader that has been replaced.
+   */
+  async #hasTurn(): Promise<boolean> {
     const { host, group } = this.#subject
     const replica = host.replica(group)
     const barrier = replica?.readBarrier('quorum', { signal: this.#closed.signal })
-    const isCurrent = (await barrier?.catch(() => undefined)) !== undefined
-    return isCurrent && replica?.consensus().role === 'leader'
+    if (replica === undefined || (await barrier?.catch(() => undefined)) === undefined) return false
+    const { leader, membership } = replica.consensus()
+    if (leader === undefined) return false
+    const first = await this.#failuresOf(leader)
+    // A leader that does not respond may run release 0.8.0, which takes no turns.
+    if (first === 0 || first === Infinity) return leader === host.id
+    const hosts = [leader, ...membership.voters.filter((id) => id !== leader).sort()]
+    const failures = await Promise.all(hosts.map((id) => this.#failuresOf(id)))
+    return hosts[failures.indexOf(Math.min(...failures))] === host.id
+  }
+
+  /** `Infinity` for a host that is down or has no schedule. */
+  async #failuresOf(id: NodeId): Promise<number> {
+    const { host } = this.#subject
+    if (id === host.id) return this.#failures
+    if (!host.reachable(id)) return Infinity
+    const options = { signal: this.#closed.signal, timeoutMs: ASK_TIMEOUT_MS }
+    return host.call(id, this.#service, new Uint8Array(0), options).then(
+      (response) => fromJson(response) as number,
+      () => Infinity,
+    )
+  }
+
+  #read(options: BackupOptions): AsyncIterable<Uint8Array> {
+    const all = { ...options, [SCHEDULED_SKIP]: this.#schedule.skip }
+    return this.#subject.backup(all)
   }
 
   /** New hosts that are waiting for a restore must not store an empty backup, which would look like the latest. */
@@ -126,56 +197,79 @@ export class BackupScheduler {
     let bytes = 0
     const onProgress = (progress: BackupProgress): void => void (isEmpty &&= !hasData(progress))
     const options = { signal: this.#closed.signal, onProgress, deferRecord: () => {} }
-    for await (const chunk of this.#subject.backup(options))
+    for await (const chunk of this.#read(options))
       if (!isEmpty || (bytes += chunk.length) > EMPTY_BYTES_MAX) return false
     return isEmpty
   }
 
-  async #backUp(): Promise<void> {
+  async #backUp(skip: readonly string[]): Promise<void> {
     const { host, identity } = this.#subject
     const { clock, logger } = host
-    const { signal } = this.#closed
     const time = isoTime(clock.wallNow()).replace(/[-:]|\.\d+/g, '')
     const name = `${time}-${identity.status().clusterId ?? host.cluster}.qbk`
     const beganMs = clock.now()
-    const limitMs = Math.max(this.#schedule.everyMs, STALLED_MS)
-    let readMs = beganMs
     let record: (() => Promise<void>) | undefined
     let warnings: BackupProgress['warnings']
-    const chunks = this.#subject.backup({
-      signal,
+    const chunks = this.#read({
+      skip,
+      signal: this.#closed.signal,
       onProgress: (progress) => (warnings = progress.warnings),
       deferRecord: (deferred) => (record = deferred),
     })
-    // A reader that outlives this attempt gets an error, and never a clean end of a truncated stream.
-    async function* stream(): AsyncGenerator<Uint8Array> {
-      for await (const chunk of chunks) {
-        readMs = clock.now()
-        yield chunk
-      }
-      if (record === undefined) throw new QuorateError('ABORTED', 'the backup is incomplete')
-    }
-    try {
-      const writing = Promise.resolve(this.#schedule.write(stream(), { name, signal }))
-      const leftMs = (): number => readMs + limitMs - clock.now()
-      while ((await within(clock, writing, leftMs(), { signal })) === 'late') {
-        if (leftMs() <= 0)
-          throw new QuorateError('TIMEOUT', `write has made no progress for ${limitMs} ms`)
-      }
-      await writing
-    } finally {
-      // Releases the snapshots of the shards.
-      await chunks[Symbol.asyncIterator]().return?.()
-    }
-    if (record === undefined) {
-      const message = 'write has returned before the end of the stream: await the whole upload'
-      throw new QuorateError('INVALID_ARGUMENT', message)
-    }
-    await record()
-    const fields = { name, ms: Math.round(clock.now() - beganMs) }
+    await this.#write(chunks[Symbol.asyncIterator](), name)
+    const isComplete = record !== undefined
+    await record?.()
+    const fields = { name, ms: Math.round(clock.now() - beganMs), isComplete }
     if (warnings === undefined) logger.info(fields, 'a backup was stored')
     else logger.warn({ alarm: 'backup-warning', ...fields, warnings }, 'a backup has warnings')
-    this.#endAlarm()
+    if (isComplete) this.#endAlarm()
+  }
+
+  /** Passes a backup to `write`, and aborts its signal unless it stores the whole stream. */
+  async #write(chunks: AsyncIterator<Uint8Array>, name: string): Promise<void> {
+    const { clock } = this.#subject.host
+    const upload = (this.#upload = new AbortController())
+    const { signal } = upload
+    // A backup that is refused fails here, before `write` has created a file.
+    let next = await chunks.next()
+    let readMs = clock.now()
+    let isRead = false
+    async function* stream(): AsyncGenerator<Uint8Array> {
+      for (; next.done !== true; next = await chunks.next()) {
+        readMs = clock.now()
+        yield next.value
+      }
+      // A reader that outlives this attempt gets an error, and never a clean end of a truncated stream.
+      if (signal.aborted) throw new QuorateError('ABORTED', 'the backup is incomplete')
+      isRead = true
+    }
+    const limitMs = (): number => (isRead ? this.#finishMs : STALLED_MS)
+    const leftMs = (): number => readMs + limitMs() - clock.now()
+    try {
+      const writing = Promise.resolve(this.#schedule.write(stream(), { name, signal }))
+      while ((await within(clock, writing, leftMs(), { signal })) === 'late') {
+        if (leftMs() > 0) continue
+        const message = `write has made no progress for ${limitMs()} ms`
+        if (isRead)
+          this.#finishMs = Math.min(
+            2 * this.#finishMs,
+            Math.max(this.#schedule.everyMs, STALLED_MS),
+          )
+        throw new QuorateError('TIMEOUT', message)
+      }
+      await writing
+      if (!isRead) {
+        const message = 'write has returned before the end of the stream: await the whole upload'
+        throw new QuorateError('INVALID_ARGUMENT', message)
+      }
+    } catch (error) {
+      upload.abort(error)
+      throw error
+    } finally {
+      this.#upload = undefined
+      // Releases the snapshots of the shards.
+      await chunks.return?.()
+    }
   }
 
   #endAlarm(): void {

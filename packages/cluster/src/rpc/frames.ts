@@ -1,5 +1,6 @@
 // Frames of length-prefixed records. Many requests share a frame, and responses arrive in any order.
 import { ByteReader, ByteWriter, QuorateError, encodeUtf8 } from '@quorate/core'
+import type { Lineage } from '../protocol/lineage.ts'
 import { okReply, readReply, writeReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 
@@ -10,6 +11,8 @@ export const CLUSTER_RECORD: number = Number.MAX_SAFE_INTEGER
 export const MESSAGE_RECORD: number = CLUSTER_RECORD - 1
 /** Tells a client that the host is still receiving one of its frames. */
 export const PROGRESS_RECORD: number = CLUSTER_RECORD - 2
+/** The JSON of a {@link Lineage}. Clients of release 0.8.0 read only the IDs in {@link CLUSTER_RECORD}. */
+export const LINEAGE_RECORD: number = CLUSTER_RECORD - 3
 
 /** Gathers records for one frame. A store's subclass adds its handshake, and requests that begin with their id. */
 export class FrameBuilder {
@@ -20,9 +23,12 @@ export class FrameBuilder {
     return this.#writer.length
   }
 
-  /** The ids of the disks that bootstrapped the host's cluster. */
-  clusterIds(ids: readonly string[]): void {
-    this.reply(CLUSTER_RECORD, okReply(0, encodeUtf8(ids.join(' '))))
+  /** Names the host's cluster. For a cluster in memory that was never restored, the IDs say everything. */
+  lineage(lineage: Lineage): void {
+    const { ids, isDurable, restoredFrom } = lineage
+    if (isDurable === true || restoredFrom !== undefined)
+      this.reply(LINEAGE_RECORD, okReply(0, encodeUtf8(JSON.stringify(lineage))))
+    if (ids.length > 0) this.reply(CLUSTER_RECORD, okReply(0, encodeUtf8(ids.join(' '))))
   }
 
   /** Adds a response. */

@@ -10,6 +10,7 @@ export { KeysInTransitError, KeysMovedError } from './call-spec.ts'
 export type { Codec, HostWelcome, TimedRequest } from './codec.ts'
 export { deadlines } from './deadlines.ts'
 export {
+  LINEAGE_RECORD,
   MESSAGE_RECORD,
   PROGRESS_RECORD,
   FrameBuilder,

@@ -3,6 +3,7 @@
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@quorate/core'
 import { backoffMs, shownAddress } from '@quorate/core/internal'
+import type { Lineage } from '../protocol/lineage.ts'
 import { errorReply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
 import { Channel, unavailable } from './channel.ts'
@@ -21,11 +22,11 @@ interface LinkContext<Request, Welcome> {
   readonly clock: Clock
   readonly random: Random
   /** Throws to reject the host. */
-  onWelcome(welcome: Welcome, clusterIds: readonly string[]): void
+  onWelcome(welcome: Welcome, lineage: Lineage): void
   /** Gets what the host sends unasked. */
   onMessage?(message: Uint8Array): void
   /** Whether the link may stay open after its host has identified its cluster. */
-  staysOpen(clusterIds: readonly string[]): boolean
+  staysOpen(lineage: Lineage): boolean
   /** `isLive` may have changed. */
   onChange(): void
   /** A request was sent that another host could take. */
@@ -38,7 +39,7 @@ interface LinkContext<Request, Welcome> {
 export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
   readonly address: string
   host: NodeId | undefined
-  /** Why the last dial failed, if it was for the credentials or for a new cluster's partitioner. */
+  /** Why the last dial failed, if it was for the credentials or because the cluster was replaced. */
   refusal: QuorateError | undefined
   readonly #context: LinkContext<Request, Welcome>
   readonly #closing = new AbortController()
@@ -106,7 +107,7 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
 
   /** Identifies the cluster of the connected host; empty while unknown. */
   get clusterIds(): readonly string[] {
-    return this.#current?.clusterIds ?? []
+    return this.#current?.lineage.ids ?? []
   }
 
   /** The quickest response on the latest connection. */
@@ -193,7 +194,7 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
 
   #adopt(channel: Channel<Request, Welcome>, connection: Connection, welcome: Welcome): void {
     if (this.isLive) return channel.end('the earlier connection has responded')
-    this.#context.onWelcome(welcome, channel.clusterIds)
+    this.#context.onWelcome(welcome, channel.lineage)
     const suspect = this.open ? this.#current : undefined
     this.host = welcome.host
     this.#current = channel

@@ -12,6 +12,8 @@ import type {
   Timer,
 } from '@quorate/core'
 import { captureContext, shownAddress, sleep } from '@quorate/core/internal'
+import { NO_LINEAGE, sharesId } from '../protocol/lineage.ts'
+import type { Lineage } from '../protocol/lineage.ts'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts, RequestExchange } from './call-spec.ts'
@@ -65,7 +67,8 @@ export class Pool<
   readonly #probes: HostProbes
   /** Connections outlive the call that needs them first, and must not keep its asynchronous context. */
   readonly #inContext = captureContext()
-  #clusterIds: readonly string[] = []
+  /** The client's cluster. Once that is known to be durable, only a restore of it may replace it. */
+  #cluster = NO_LINEAGE
   #members: ReadonlySet<NodeId> = new Set()
   #connecting: { resolve(welcome: Welcome): void; reject(error: unknown): void } | undefined
   #lastFailure: unknown
@@ -315,11 +318,11 @@ export class Pool<
     const link: Link<Request, Welcome> = new Link({
       ...this.#options,
       address,
-      onWelcome: (welcome, clusterIds) => this.#onWelcome(link, welcome, clusterIds),
+      onWelcome: (welcome, lineage) => this.#onWelcome(link, welcome, lineage),
       onChange: () => this.#onChange(),
       onMovable: () => this.#probes.watch(),
       onFailed: (error) => this.#onFailed(link, error),
-      staysOpen: (clusterIds) => this.#isKnownCluster(clusterIds),
+      staysOpen: (lineage) => this.#isKnownCluster(lineage),
       shouldRedial: () => this.#keep(link),
     })
     this.#byAddress.set(address, link)
@@ -347,6 +350,8 @@ export class Pool<
     // Calls dial the other hosts only once no link is open, and an application may wait to be connected before it calls.
     const isWaitedFor = link.open || this.#options.onConnectionChange !== undefined
     if (isWaitedFor && !this.#isConnected) this.#dialMembers()
+    if (isQuorateError(error) && error.details['reason'] === 'other-cluster')
+      return logger.warn({ address, error }, 'this client refused another cluster')
     if (!isQuorateError(error) || !FINAL.includes(error.code))
       return logger.debug({ address, error }, 'a host could not be reached')
     logger.warn({ address, error }, 'a host refused this client')
@@ -368,21 +373,39 @@ export class Pool<
     return hosts.some((host) => this.#members.has(host))
   }
 
-  #isKnownCluster(clusterIds: readonly string[]): boolean {
-    if (this.#clusterIds.length === 0) this.#clusterIds = clusterIds
-    return clusterIds.length === 0 || clusterIds.some((id) => this.#clusterIds.includes(id))
+  #isKnownCluster(lineage: Lineage): boolean {
+    if (lineage.ids.length === 0) return true
+    if (this.#cluster.ids.length === 0) this.#cluster = lineage
+    if (!sharesId(lineage.ids, this.#cluster.ids)) return false
+    if (lineage.isDurable === true) this.#cluster = { ...this.#cluster, isDurable: true }
+    return true
   }
 
-  #onWelcome(link: Link<Request, Welcome>, welcome: Welcome, clusterIds: readonly string[]): void {
-    const isReplaced = this.#clusterIds.length > 0 && !this.#isKnownCluster(clusterIds)
+  /** Calls retry these errors as in an outage, because the host may be about to rejoin, or to be restored. */
+  #checkLineage(address: string, { ids, restoredFrom = [], isDurable }: Lineage): void {
+    if (this.#cluster.isDurable !== true) return
+    // Hosts of release 0.8.0 never name their cluster to end users and to clients of topics.
+    if (ids.length === 0 && isDurable === undefined) return
+    const shown = shownAddress(address)
+    if (ids.length === 0)
+      throw new QuorateError('UNAVAILABLE', `${shown} has not joined a cluster yet`)
+    if (sharesId([...ids, ...restoredFrom], this.#cluster.ids)) return
+    const message = `${shown} belongs to cluster ${ids[0]}, which is not this client's cluster ${this.#cluster.ids[0]} and is not known to be restored from it: correct the address, or finish the restore; to use the new cluster as it is, connect a new client`
+    const details = { reason: 'other-cluster', isReplaced: true }
+    throw new QuorateError('UNAVAILABLE', message, { details })
+  }
+
+  #onWelcome(link: Link<Request, Welcome>, welcome: Welcome, lineage: Lineage): void {
+    this.#checkLineage(link.address, lineage)
+    const isReplaced = this.#cluster.ids.length > 0 && !this.#isKnownCluster(lineage)
     this.#options.verify?.(welcome, link.address, isReplaced)
-    if (!this.#isKnownCluster(clusterIds)) {
+    if (!this.#isKnownCluster(lineage)) {
       if (this.open.some((other) => other.isLive && other.clusterIds.length > 0)) {
         const message = `${shownAddress(link.address)} belongs to another cluster of the same name than the connected hosts`
         throw new QuorateError('CLUSTER_MISMATCH', message)
       }
       for (const other of this.open) if (!other.isLive) other.disconnect('the cluster was replaced')
-      this.#clusterIds = clusterIds
+      this.#cluster = lineage
       this.#byHost.clear()
     }
     this.#failures.delete(link)

@@ -117,6 +117,7 @@ export const ADMINISTRATION: Readonly<
   'raise-revision-once': 'writer',
   'end-sessions': 'admin',
   'restore-check': 'keys',
+  'restore-origin': 'admin',
   'restore-end': 'user',
   'user-export': 'admin',
   'user-restore': 'admin',

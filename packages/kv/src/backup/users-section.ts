@@ -1,20 +1,30 @@
 // The users of a store as a backup section: permissions, and the hashes of passwords and tokens.
+// A restore changes or brings back only the users that its caller names, so that it revives no revoked credential.
 import type { BackupSection } from '@quorate/cluster'
-import { Discards, fromJson, toJson } from '@quorate/cluster/internal'
+import { Discards, fromJson, sharesId, toJson } from '@quorate/cluster/internal'
 import type { BackupJob } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { AdminRequest } from '../protocol/admin.ts'
+import type { Inventory } from '../protocol/backup.ts'
 import type { Router } from '../routing/router.ts'
-import type { KvUser, StoredUsers, UsersRestored } from '../users/requests.ts'
+import type { StoredUsers, UsersRestored } from '../users/requests.ts'
 import { RIGHTS_VALID_MS } from '../users/rights.ts'
 import { isKeeper, isNamedUser, restoreUsers } from '../users/users.ts'
-import type { NamedUser, UserRecord } from '../users/users.ts'
+import type { NamedUser, UserRecord, UserTable } from '../users/users.ts'
 import { askHosts } from './cluster-sections.ts'
 
 /** Allows for the interval at which a host checks whether its users are outdated. */
 const MARGIN_MS = 5_000
+
+/** The users of a cluster before a restore. */
+interface Target {
+  readonly users: UserTable
+  /** Whether it gets the users that it lacks, without their being named. */
+  readonly addsUsers: boolean
+  restores(name: string): boolean
+}
 
 /** The `users` section of a managed store. */
 export function usersSection(
@@ -28,6 +38,26 @@ export function usersSection(
     const isLong = request.op === 'user-restore'
     return fromJson(await askHosts(router, request, { ...job.call, isLong }, voters))
   }
+  const isNamed = (name: string): boolean => job.users.includes(name) || job.users.includes('*')
+  /** Whether a user of the backup may have been removed from the target. A backup without IDs may be the target's own. */
+  async function mayHaveRemoved({ version }: StoredUsers): Promise<boolean> {
+    if (version === 0) return false
+    if (job.origin.length === 0) return true
+    const inventory = fromJson(await askHosts(router, { op: 'inventory' }, job.call)) as Inventory
+    return inventory.clusterIds === undefined || sharesId(job.origin, inventory.clusterIds)
+  }
+  async function readTarget(): Promise<Target> {
+    const stored = (await askMap({ op: 'user-export' })) as StoredUsers
+    const users = new Map(stored.users)
+    const addsUsers = !(await mayHaveRemoved(stored))
+    return {
+      users,
+      addsUsers,
+      restores: (name) => isNamed(name) || (addsUsers && !users.has(name)),
+    }
+  }
+  /** Read once, so that the import and its retries do what the preview has shown. */
+  let target: Promise<Target> | undefined
   return {
     name: 'users',
     async *export() {
@@ -36,35 +66,46 @@ export function usersSection(
       yield* users.toSorted(([, a], [, b]) => Number(isKeeper(b)) - Number(isKeeper(a))).map(toJson)
       return { counts: { users: users.length }, manifest: users.map(([name]) => name) }
     },
-    async previewImport(records, { overwrite }) {
-      const { users } = (await askMap({ op: 'user-export' })) as StoredUsers
-      const table = new Map(users)
+    async previewImport(records) {
+      const before = await (target ??= readTarget())
+      const table = new Map(before.users)
       const discards = new Discards('users', {
         users: 'users whose password, tokens or permissions differ from the backup',
         removals: 'removals of users that the backup brings back',
       })
-      for await (const batch of batches(records, commandBytesMax / 2)) {
-        for (const [name, record] of restoreUsers(table, batch, overwrite) as NamedUser[]) {
+      for await (const batch of batches(records, commandBytesMax / 2, before)) {
+        for (const [name, record] of restoreUsers(table, batch, true) as NamedUser[]) {
           const current = table.get(name)
           if (current !== undefined && contentOf(current) !== contentOf(record))
             discards.add('users', 1, name)
-          if (current === undefined && overwrite && users.length > 0)
-            discards.add('removals', 1, name)
+          if (current === undefined && !before.addsUsers) discards.add('removals', 1, name)
           table.set(name, record)
         }
       }
+      if (!before.addsUsers && table.size > 0 && ![...table.values()].some(isKeeper)) {
+        const message =
+          'the restore would leave no admin with a password: name one in users (--users)'
+        throw new QuorateError('INVALID_ARGUMENT', message)
+      }
       return discards.list()
     },
-    async check({ manifest }, { overwrite }) {
-      const existing = (await askMap({ op: 'user-list' })) as KvUser[]
-      const names = new Set(Array.isArray(manifest) ? manifest : [])
-      const kept = existing.map(({ name }) => name).filter((name) => names.has(name))
-      if (overwrite || kept.length === 0) return
-      job.warn(`existing users keep their credentials and permissions: ${kept.join(', ')}`)
+    async check({ manifest }) {
+      const before = await (target ??= readTarget())
+      const names = Array.isArray(manifest) ? (manifest as string[]) : []
+      const omitted = names.filter((name) => !before.restores(name))
+      const kept = omitted.filter((name) => before.users.has(name)).join(', ')
+      const absent = omitted.filter((name) => !before.users.has(name)).join(', ')
+      if (kept !== '') job.warn(`existing users keep their credentials and permissions: ${kept}`)
+      if (absent !== '')
+        job.warn(
+          `users that may have been removed are restored only with users (--users): ${absent}`,
+        )
     },
-    async import(records, { overwrite, signal }) {
+    async import(records, { signal }) {
+      const before = await (target ??= readTarget())
+      const overwrite = job.users.length > 0
       let isHostBehind = false
-      for await (const users of batches(records, commandBytesMax / 2)) {
+      for await (const users of batches(records, commandBytesMax / 2, before)) {
         const { behind } = (await askMap({ op: 'user-restore', users, overwrite })) as UsersRestored
         isHostBehind = behind.length > 0
       }
@@ -81,15 +122,18 @@ function contentOf({ grants, password, tokens }: UserRecord): string {
 async function* batches(
   records: AsyncIterable<Uint8Array>,
   bytesMax: number,
+  target: Target,
 ): AsyncGenerator<NamedUser[]> {
   const batch: NamedUser[] = []
   let bytes = 0
   for await (const record of records) {
+    const user = parseUser(record)
+    if (!target.restores(user[0])) continue
     if (batch.length > 0 && bytes + record.length > bytesMax) {
       yield batch.splice(0)
       bytes = 0
     }
-    batch.push(parseUser(record))
+    batch.push(user)
     bytes += record.length
   }
   if (batch.length > 0) yield batch

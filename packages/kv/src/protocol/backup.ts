@@ -13,6 +13,8 @@ export type BackupRequest =
   | { readonly op: 'backup-end' }
   /** Does nothing, but needs the permission to write the keys in `data`, each with its length. */
   | { readonly op: 'restore-check'; readonly data: Uint8Array }
+  /** Records the cluster IDs of a backup that has been restored. */
+  | { readonly op: 'restore-origin'; readonly ids: readonly string[] }
   /** Ends the permissions that a connection kept while it restored users. */
   | { readonly op: 'restore-end' }
 
@@ -47,6 +49,8 @@ export interface Inventory {
   /** Hosts that run a release without sections. */
   readonly outdated: readonly NodeId[]
   readonly unreachable: readonly NodeId[]
-  /** The first groups that applications run outside any store. Absent from `host-inventory` and in release 0.2.0. */
+  /** The IDs of the cluster, and of those that it was restored from. Absent up to release 0.8.0. */
+  readonly clusterIds?: readonly string[] | undefined
+  /** The groups that applications run outside any store. Absent from `host-inventory` and in release 0.2.0. */
   readonly omittedGroups?: readonly GroupId[] | undefined
 }

@@ -1,5 +1,11 @@
 // The administrative requests that this package adds to those of the cluster, and their checks.
-import { SECTION_CHECKS, field, isRangeJson, passesChecks } from '@quorate/cluster/internal'
+import {
+  CLUSTER_IDS_MAX,
+  SECTION_CHECKS,
+  field,
+  isRangeJson,
+  passesChecks,
+} from '@quorate/cluster/internal'
 import type { RequestChecks } from '@quorate/cluster/internal'
 import { isId } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
@@ -28,6 +34,9 @@ const BACKUP_CHECKS: RequestChecks<BackupRequest> = {
   'host-inventory': {},
   'backup-end': {},
   'restore-check': { data: field.bytes },
+  'restore-origin': {
+    ids: (ids) => Array.isArray(ids) && ids.length <= CLUSTER_IDS_MAX && ids.every(field.string),
+  },
   'restore-end': {},
   ...SECTION_CHECKS,
 }

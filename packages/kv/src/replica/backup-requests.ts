@@ -1,7 +1,9 @@
 // A host's side of backup and restore: it lists and streams sections, and fences the shards it leads.
 import { backupSections } from '@quorate/cluster'
 import {
+  CLUSTER_IDS_MAX,
   SectionServer,
+  clusterIdsOf,
   fromJson,
   kindsWithData,
   omittedGroups,
@@ -37,6 +39,9 @@ export async function answerBackup(
       return encodeAnswerJson(hostInventory(store))
     case 'backup-end':
       await store.recordBackup?.()
+      return encodeAnswerJson(true)
+    case 'restore-origin':
+      await store.recordOrigin?.(request.ids)
       return encodeAnswerJson(true)
     case 'restore-check':
     case 'restore-end':
@@ -74,6 +79,7 @@ function hostInventory(store: Store): Inventory {
     kinds: placement === undefined ? [] : kindsWithData(placement),
     isManaged: placement !== undefined,
     hasUsers: access.isOn,
+    clusterIds: clusterIdsOf(store.lineage()),
     outdated: [],
     unreachable: [],
   }
@@ -103,6 +109,7 @@ async function clusterInventory(store: Store, timeoutMs: number): Promise<Invent
     kinds: [...new Set(all.flatMap(({ kinds }) => kinds))],
     isManaged: all.some(({ isManaged }) => isManaged),
     hasUsers: all.some(({ hasUsers }) => hasUsers),
+    clusterIds: [...new Set(all.flatMap((one) => one.clusterIds ?? []))].slice(0, CLUSTER_IDS_MAX),
     outdated: all.flatMap(({ outdated }) => outdated),
     unreachable: all.flatMap(({ unreachable }) => unreachable),
     omittedGroups: groups,

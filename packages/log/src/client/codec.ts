@@ -4,9 +4,7 @@ import { MESSAGE_RECORD, okReply, PING_TIMEOUT_MS, WELCOME_RECORD } from '@quora
 import { isQuorateError } from '@quorate/core'
 import { EMPTY, numbered, pack, unnumbered, unpackReply } from '../wire/message.ts'
 import type { Endpoint } from '../wire/requests.ts'
-import { HINT_CALL } from '../wire/requests.ts'
-
-const HELLO_CALL = Number.MAX_SAFE_INTEGER
+import { HELLO_CALL, HINT_CALL } from '../wire/requests.ts'
 
 export interface LogRequest extends TimedRequest {
   readonly bytes: Uint8Array

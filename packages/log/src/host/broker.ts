@@ -1,4 +1,5 @@
 // Answers one attempt of a client: from the list of topics, or at the leader of a partition. Clients do the retries.
+import type { Lineage } from '@quorate/cluster/internal'
 import type { NodeId, Random } from '@quorate/core'
 import { isId, isQuorateError, QuorateError } from '@quorate/core'
 import { finishesWithin } from '@quorate/core/internal'
@@ -41,6 +42,8 @@ export class Broker {
   readonly context: HostContext
   /** Where remote clients reach this host. */
   advertised: string | undefined
+  /** Identifies the cluster to remote clients; absent with fixed members. */
+  lineage: (() => Lineage) | undefined
   /** Stops answering other hosts. */
   readonly close: () => void
   readonly #placement: Placement

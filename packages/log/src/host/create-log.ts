@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { Cluster } from '@quorate/cluster'
 import { registerBackupSection } from '@quorate/cluster'
+import type { Lineage } from '@quorate/cluster/internal'
 import { ClusterTime, SharedTimers, readinessRuleOf } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
 import { closeAll, defaultLimits, membershipOf, QuorateError } from '@quorate/core'
@@ -102,6 +103,7 @@ export interface ClusterLogOptions extends Omit<LogOptions, 'members' | 'rejoin'
   readonly rejoin?: boolean | (() => boolean) | undefined
 }
 
+type NamedCluster = { lineage(): Lineage }
 type AnyOptions = Omit<ClusterLogOptions, 'cluster'> & { readonly cluster?: Cluster | undefined }
 
 const OPTIONS: readonly (keyof ClusterLogOptions)[] = [
@@ -217,6 +219,7 @@ export async function createLogOn(
       onClose(() => own?.close())
     }
     const broker = new Broker(context, placement)
+    if (cluster !== undefined) broker.lineage = () => (cluster as Cluster & NamedCluster).lineage()
     onClose(broker.close)
     const target = {
       answer: (request: Uint8Array) => broker.answer(request),

@@ -1,9 +1,9 @@
 // The host's side of the topic protocol: passes the requests of one remote client to the broker.
-import { PROGRESS_RECORD } from '@quorate/cluster/internal'
+import { LINEAGE_RECORD, PROGRESS_RECORD, toJson } from '@quorate/cluster/internal'
 import type { ServedCall, ServedClient, Session } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import { EMPTY, numbered, pack, packFailure, unnumbered } from '../wire/message.ts'
-import { ATTEMPT_MS, HINT_CALL, readRequest } from '../wire/requests.ts'
+import { ATTEMPT_MS, HELLO_CALL, HINT_CALL, readRequest } from '../wire/requests.ts'
 import type { Authorize } from './actions.ts'
 import { OPERATIONS } from './actions.ts'
 import type { Broker, RemoteClient } from './broker.ts'
@@ -20,6 +20,7 @@ export class LogSession implements Session<LogCall> {
   readonly #broker: Broker
   readonly #client: ServedClient<LogCall>
   readonly #sender: RemoteClient
+  #awaitsLineage = false
 
   constructor(broker: Broker, client: ServedClient<LogCall>, authorize: Authorize | undefined) {
     this.user = client.connection.userName ?? client.connection.identity
@@ -39,6 +40,7 @@ export class LogSession implements Session<LogCall> {
     // Clients of 0.1.0 and 0.2.0 send no hello, so any first request counts as the handshake.
     if (!this.#client.isGreeted) this.#client.completeHandshake()
     const { head: id, body: request } = message
+    if (id === HELLO_CALL || this.#awaitsLineage) this.#nameCluster()
     // Requests carry no timeout. A postponed read must fail well before its client takes this host for stalled.
     const untilMs = this.#broker.context.host.clock.now() + ATTEMPT_MS
     const call = { id, request, bytes: request.length, weight: 1, isPoll: false, untilMs }
@@ -63,6 +65,13 @@ export class LogSession implements Session<LogCall> {
       this.#client.end('a response could not be sent')
     }
     this.#client.release(call)
+  }
+
+  /** A host on an empty disk accepts clients before it knows its cluster. A log with fixed members has none. */
+  #nameCluster(): void {
+    const lineage = this.#broker.lineage?.()
+    this.#awaitsLineage = lineage?.ids.length === 0
+    if (lineage !== undefined) this.#client.send(numbered(LINEAGE_RECORD, toJson(lineage)))
   }
 
   #run(call: LogCall): void {

@@ -127,6 +127,9 @@ export interface LeaderHint extends Address, Endpoint {}
 /** No call has this number, so clients of release 0.1.0 ignore hints. */
 export const HINT_CALL = 0
 
+/** The number of a client's first request, which asks who the host is. */
+export const HELLO_CALL: number = Number.MAX_SAFE_INTEGER
+
 /** The head of each reply. */
 export interface Replies extends Record<keyof Requests, object> {
   createTopic: Topic

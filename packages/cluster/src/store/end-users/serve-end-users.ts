@@ -89,7 +89,6 @@ export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Clos
   const context: ServerContext = {
     ...shared,
     addresses: async () => [],
-    clusterIds: () => [],
     policyOf: (client) =>
       new EndUserPolicy({
         clock,

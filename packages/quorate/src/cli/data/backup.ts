@@ -24,14 +24,15 @@ export function addBackup(program: Command): void {
     TIMEOUT_MS,
   )
     .argument('<file>', 'the file; "-" is standard output')
-    .option('--skip <sections>', 'leave out sections, such as topics,blobs', addNames)
+    .option('--skip <sections>', 'leave out sections or groups, such as topics,blobs', addNames)
     .option('--no-compress', 'do not compress; faster for data that is already compressed')
     .addHelpText(
       'after',
       `
 The file contains keys, users, topics with consumer offsets, blobs and custom sharded stores,
-but no groups of replicate or createReplica. It is compressed and checksummed, has mode 0600,
-and gets its name once it is complete, so a failed backup leaves an older file intact.`,
+but no groups of replicate or createReplica: the backup fails unless --skip names those.
+The file is compressed and checksummed, has mode 0600, and gets its name once it is complete,
+so a failed backup leaves an older file intact.`,
     )
     .action(backUpTo)
   withClient(
@@ -43,7 +44,7 @@ and gets its name once it is complete, so a failed backup leaves an older file i
     .argument('<file>', 'the file; "-" is standard input')
     .option(
       '--overwrite',
-      'replace existing items of the same name; topics and custom stores lose all newer data',
+      'replace existing items of the same name, except users; topics and custom stores lose all newer data',
     )
     .option('--prefix <prefix>', 'restore only the keys with this prefix, and no other section')
     .addOption(
@@ -52,7 +53,12 @@ and gets its name once it is complete, so a failed backup leaves an older file i
         'restore only records of these custom stores; --prefix selects their keys',
       )
         .argParser(addNames)
-        .conflicts('skip'),
+        .conflicts(['skip', 'users']),
+    )
+    .option(
+      '--users <names>',
+      'give these users the password, tokens and permissions of the backup; "*" names all',
+      addNames,
     )
     .option(
       '--dry-run',

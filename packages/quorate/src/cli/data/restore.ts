@@ -20,12 +20,13 @@ const LOCAL_CONNECT_MS = 3_000
 
 interface RestoreFlags extends RecordRestoreFlags {
   readonly skip?: readonly string[]
+  readonly users?: readonly string[]
 }
 
 /** Runs the command. */
 export async function restoreFrom(file: string, options: RestoreFlags): Promise<void> {
   const { signal, forget } = untilInterrupted()
-  const { overwrite, skip, prefix, timeout: timeoutMs } = options
+  const { overwrite, skip, prefix, users, timeout: timeoutMs } = options
   let isWriting = false
   async function restore(source: BackupSource): Promise<void> {
     const confirmed = async (plan: BackupProgress): Promise<boolean> => {
@@ -33,7 +34,15 @@ export async function restoreFrom(file: string, options: RestoreFlags): Promise<
       return (isWriting = true)
     }
     const done = await withConnection(options, (client) =>
-      client.restore(source, { signal, timeoutMs, overwrite, skip, prefix, confirm: confirmed }),
+      client.restore(source, {
+        signal,
+        timeoutMs,
+        overwrite,
+        skip,
+        prefix,
+        users,
+        confirm: confirmed,
+      }),
     )
     printResult(options, done, () => listing(`${amount(done)} restored`, done))
     printWarnings(options, done)
@@ -65,13 +74,21 @@ async function dryRun(
   options: RestoreFlags,
   signal: AbortSignal,
 ): Promise<void> {
-  const { overwrite, skip, prefix, timeout: timeoutMs } = options
+  const { overwrite, skip, prefix, users, timeout: timeoutMs } = options
   let clusterChecked = false
   const timeout = options.connect === undefined ? Math.min(timeoutMs, LOCAL_CONNECT_MS) : timeoutMs
   let failure: Error | undefined
   const plan = await withConnection({ ...options, timeout }, (client) => {
     clusterChecked = true
-    return client.restore(source, { signal, timeoutMs, overwrite, skip, prefix, dryRun: true })
+    return client.restore(source, {
+      signal,
+      timeoutMs,
+      overwrite,
+      skip,
+      prefix,
+      users,
+      dryRun: true,
+    })
   }).catch((error: unknown) => {
     if (clusterChecked || options.connect !== undefined || exitOf(error) !== 'unavailable')
       failure = error as Error
