@@ -4,11 +4,65 @@ import type { CallOptions, ErrorCode } from '@quorate/core'
 import type { Discarded } from './api.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, toJson } from '../protocol/sections.ts'
-import type { SectionRequest } from '../protocol/sections.ts'
+import type { Captured, CutOutcome, SectionRequest } from '../protocol/sections.ts'
+import type { CutSection } from './section-cut.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
 
 const CLOSE_TIMEOUT_MS = 1_000
 const TIMEOUT_MAX_MS = 86_400_000
+/** A step of a cut has its time in this many parts, so that the host answers before the caller takes it for dead. */
+const CUT_TRIES = 5
+const CUT_TRY_MS = { min: 800, max: 12_000 }
+
+type Send = (request: SectionRequest, options: CallOptions) => Promise<Uint8Array>
+
+/** Returns the body of a response, or throws the error that it reports. */
+export function bodyOf(name: string, reply: Uint8Array): Uint8Array {
+  const body = reply.subarray(1)
+  if (reply[0] !== STATUS.failed) return body
+  const { code, message } = fromJson(body) as { code: ErrorCode; message: string }
+  throw new QuorateError(code, `${name}: ${message}`)
+}
+
+async function call(
+  name: string,
+  send: Send,
+  request: SectionRequest,
+  { signal, timeoutMs }: CallOptions,
+): Promise<{ isDone: boolean; body: Uint8Array }> {
+  // A host that reports a step as pending has its page.
+  const poll = request.op === 'section-step' ? { ...request, data: undefined } : request
+  let reply = await send(request, { signal, timeoutMs })
+  while (reply[0] === STATUS.pending) reply = await send(poll, { signal, timeoutMs })
+  return { isDone: reply[0] === STATUS.done, body: bodyOf(name, reply) }
+}
+
+async function close(send: Send, stream: string): Promise<void> {
+  // Otherwise the host closes the stream once it is idle.
+  await send({ op: 'section-close', stream }, { timeoutMs: CLOSE_TIMEOUT_MS }).catch(() => {})
+}
+
+/** Yields the records of an open export, and closes its stream. */
+export function readStream(
+  name: string,
+  send: Send,
+  stream: string,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, SectionSummary> {
+  async function* pages(): AsyncGenerator<Uint8Array, SectionSummary> {
+    try {
+      for (let step = 0; ; step++) {
+        const request = { op: 'section-step', stream, step } as const
+        const { isDone, body } = await call(name, send, request, options)
+        if (isDone) return fromJson(body) as SectionSummary
+        yield body
+      }
+    } finally {
+      await close(send, stream)
+    }
+  }
+  return transformed(pages(), recordsOf)
+}
 
 /**
  * A section of the host that `send` reaches.
@@ -17,54 +71,25 @@ const TIMEOUT_MAX_MS = 86_400_000
  */
 export function remoteSection(
   { name, keys, covers }: Pick<BackupSection, 'name' | 'keys' | 'covers'>,
-  send: (request: SectionRequest, options: CallOptions) => Promise<Uint8Array>,
+  send: Send,
   requestBytesMax: number,
-): BackupSection {
+): Omit<CutSection, 'clock'> {
   const pageBytes = Math.min(PAGE_BYTES, Math.floor(requestBytesMax / 2))
-
-  async function call(
-    request: SectionRequest,
-    { signal, timeoutMs }: CallOptions,
-  ): Promise<{ isDone: boolean; body: Uint8Array }> {
-    // A host that reports a step as pending has its page.
-    const poll = request.op === 'section-step' ? { ...request, data: undefined } : request
-    let reply = await send(request, { signal, timeoutMs })
-    while (reply[0] === STATUS.pending) reply = await send(poll, { signal, timeoutMs })
-    const body = reply.subarray(1)
-    if (reply[0] !== STATUS.failed) return { isDone: reply[0] === STATUS.done, body }
-    const { code, message } = fromJson(body) as { code: ErrorCode; message: string }
-    throw new QuorateError(code, `${name}: ${message}`)
-  }
 
   async function open(
     mode: 'export' | 'preview' | 'check' | 'import',
     options: SectionRestoreOptions,
+    captured?: Captured,
   ): Promise<string> {
     const { overwrite } = options
     const timeoutMs = Math.ceil(Math.min(options.timeoutMs ?? Infinity, TIMEOUT_MAX_MS))
     const { body } = await call(
-      { op: 'section-open', section: name, mode, overwrite, pageBytes, timeoutMs },
+      name,
+      send,
+      { op: 'section-open', section: name, mode, overwrite, pageBytes, timeoutMs, captured },
       options,
     )
     return decodeUtf8(body)
-  }
-
-  async function close(stream: string): Promise<void> {
-    // Otherwise the host closes the stream once it is idle.
-    await send({ op: 'section-close', stream }, { timeoutMs: CLOSE_TIMEOUT_MS }).catch(() => {})
-  }
-
-  async function* download(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
-    const stream = await open('export', { ...options, overwrite: false })
-    try {
-      for (let step = 0; ; step++) {
-        const { isDone, body } = await call({ op: 'section-step', stream, step }, options)
-        if (isDone) return fromJson(body) as SectionSummary
-        yield body
-      }
-    } finally {
-      await close(stream)
-    }
   }
 
   /** Resolves with the section's result, which may come before the last record. */
@@ -77,14 +102,16 @@ export function remoteSection(
       let step = 0
       for await (const data of pagesOf(records, pageBytes)) {
         const { isDone, body } = await call(
+          name,
+          send,
           { op: 'section-step', stream, step: step++, data },
           options,
         )
         if (isDone) return body
       }
-      return (await call({ op: 'section-step', stream, step }, options)).body
+      return (await call(name, send, { op: 'section-step', stream, step }, options)).body
     } finally {
-      await close(stream)
+      await close(send, stream)
     }
   }
 
@@ -92,14 +119,25 @@ export function remoteSection(
     name,
     keys,
     covers,
-    export: (options) => transformed(download(options), recordsOf),
+    async *export(options, captured) {
+      const stream = await open('export', { ...options, overwrite: false }, captured)
+      return yield* readStream(name, send, stream, options)
+    },
+    async cut(step, options) {
+      const partMs = Math.ceil((options.timeoutMs ?? Infinity) / CUT_TRIES)
+      const timeoutMs = Math.max(CUT_TRY_MS.min, Math.min(partMs, CUT_TRY_MS.max))
+      const request = { op: 'section-cut', section: name, step, timeoutMs } as const
+      for (let tries = 1; ; tries++) {
+        try {
+          return fromJson((await call(name, send, request, options)).body) as CutOutcome
+        } catch (error) {
+          if (!isQuorateError(error, 'TIMEOUT') || tries === CUT_TRIES) throw error
+        }
+      }
+    },
     async previewImport(records, options) {
-      const stream = await open('preview', options).catch((error: unknown) => {
-        // Hosts before 0.3.0 have no previews.
-        if (!isQuorateError(error, 'MALFORMED')) throw error
-      })
-      if (stream === undefined) return undefined
-      return (fromJson(await upload(stream, records, options)) as Discarded[] | null) ?? undefined
+      const result = await upload(await open('preview', options), records, options)
+      return (fromJson(result) as Discarded[] | null) ?? undefined
     },
     async check(summary, options) {
       await upload(await open('check', options), [toJson(summary)], options)

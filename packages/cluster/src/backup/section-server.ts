@@ -5,6 +5,7 @@ import type { Host } from '@quorate/runtime'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, response, toJson } from '../protocol/sections.ts'
 import type { SectionRequest } from '../protocol/sections.ts'
+import { isCutSection } from './section-cut.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
 
 const STREAMS_MAX = 16
@@ -59,6 +60,12 @@ export class SectionServer {
         return response(STATUS.more, encodeUtf8(this.#open(request, slot)))
       }
       if (request.op === 'section-step') return await this.#step(request)
+      if (request.op === 'section-cut') {
+        const { step, timeoutMs } = request
+        const section = this.#section(request.section)
+        const outcome = isCutSection(section) ? await section.cut(step, { timeoutMs }) : {}
+        return response(STATUS.done, toJson(outcome))
+      }
       this.#close(request.stream)
       return response(STATUS.done)
     } catch (error) {
@@ -85,14 +92,18 @@ export class SectionServer {
     for (const id of this.#streams.keys()) this.#close(id)
   }
 
+  #section(name: string): BackupSection {
+    const section = this.#find(name)
+    if (section !== undefined) return section
+    throw new QuorateError('UNAVAILABLE', `host ${this.#host.id} no longer provides it: retry`)
+  }
+
   #open(
-    { section: name, mode, overwrite, timeoutMs, pageBytes }: OpenRequest,
+    { section: name, mode, overwrite, timeoutMs, pageBytes, captured }: OpenRequest,
     slot: PoolShare,
   ): string {
     const { id: host, clock, limits } = this.#host
-    const section = this.#find(name)
-    if (section === undefined)
-      throw new QuorateError('UNAVAILABLE', `host ${host} no longer provides it: retry`)
+    const section = this.#section(name)
     if (!slot.request(1)) {
       throw new QuorateError(
         'LIMIT_EXCEEDED',
@@ -107,8 +118,11 @@ export class SectionServer {
     const next =
       mode === 'export'
         ? download(
-            transformed(section.export({ signal, timeoutMs }), (records) =>
-              pagesOf(records, bytesMax),
+            transformed(
+              isCutSection(section)
+                ? section.export({ signal, timeoutMs }, captured)
+                : section.export({ signal, timeoutMs }),
+              (records) => pagesOf(records, bytesMax),
             ),
             signal,
           )

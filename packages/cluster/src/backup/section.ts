@@ -17,6 +17,12 @@ export interface SectionSummary {
 export interface SectionRestoreOptions extends CallOptions {
   /** Whether items of the backup replace existing items of the same name. */
   readonly overwrite: boolean
+  /**
+   * Identifies the restore, once it has closed the store.
+   *
+   * @internal
+   */
+  readonly pass?: number | undefined
 }
 
 /** The keys in which a service keeps its metadata. */
@@ -35,7 +41,7 @@ export interface BackupSection {
    * The shard kinds or services whose data the section exports.
    *
    * A backup fails if a kind or service has no section. Also list any exported groups of
-   * `replicate` or `createReplica`, so that backups do not warn about those groups.
+   * `replicate` or `createReplica`, so that backups do not fail for those groups.
    *
    * @defaultValue `name`
    */

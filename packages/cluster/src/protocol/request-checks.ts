@@ -59,9 +59,11 @@ export const SECTION_CHECKS: RequestChecks<SectionRequest> = {
     pageBytes: field.positive,
     timeoutMs: field.positive,
     user: field.any,
+    captured: field.optional(field.object),
   },
   'section-step': { stream: field.string, step: field.integer, data: field.optional(field.bytes) },
   'section-close': { stream: field.string },
+  'section-cut': { section: field.string, step: field.object, timeoutMs: field.positive },
 }
 
 /**

@@ -4,15 +4,23 @@
 // A store is defined either with the option `initial` (one state per shard) or with the option
 // `perKey` (one record per key).
 import { QuorateError } from '@quorate/core'
-import type { CallOptions, ShardId } from '@quorate/core'
+import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { inTurns } from '@quorate/runtime/internal'
 import type { Discarded } from '../backup/api.ts'
 import { Discards } from '../backup/discards.ts'
 import { fromJson } from '../protocol/sections.ts'
-import type { BackupSection, SectionRestoreOptions, SectionSummary } from '../backup/section.ts'
+import type { Captured, CutOutcome, CutStep } from '../protocol/sections.ts'
+import type { CutSection } from '../backup/section-cut.ts'
+import type { SectionRestoreOptions, SectionSummary } from '../backup/section.ts'
 import { CallerSupport } from './caller-support.ts'
 import type { RestoreStep } from './restorable-machine.ts'
-import { describeShard, exportStore, sendBackupRequest } from './section-export.ts'
+import {
+  cutStore,
+  describeShard,
+  exportAlone,
+  exportCaptured,
+  sendBackupRequest,
+} from './section-export.ts'
 import {
   RECORDS,
   importRepartitioned,
@@ -30,7 +38,7 @@ import type { ServingShards, StoreAccess } from './store-access.ts'
 type Target = ServingShards & Pick<Manifest, 'hashing'>
 
 /** Exports and imports all shards of a custom store. */
-export class StoreSection implements BackupSection {
+export class StoreSection implements CutSection {
   readonly name: string
   readonly #store: StoreAccess
   #uploads = 0
@@ -40,8 +48,16 @@ export class StoreSection implements BackupSection {
     this.#store = store
   }
 
-  export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
-    return exportStore(this.#store, options)
+  get clock(): Clock {
+    return this.#store.cluster.host.clock
+  }
+
+  cut(step: CutStep, options: CallOptions): Promise<CutOutcome> {
+    return cutStore(this.#store, step, options)
+  }
+
+  export(options: CallOptions, captured?: Captured): AsyncGenerator<Uint8Array, SectionSummary> {
+    return captured ? exportCaptured(this.#store, captured, options) : exportAlone(this, options)
   }
 
   async check(

@@ -113,6 +113,7 @@ export const ADMINISTRATION: Readonly<
   'section-open': 'admin',
   'section-step': 'admin',
   'section-close': 'admin',
+  'section-cut': 'admin',
   'raise-revision': 'admin',
   'raise-revision-once': 'writer',
   'end-sessions': 'admin',

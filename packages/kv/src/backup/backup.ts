@@ -2,18 +2,20 @@
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from '@quorate/cluster'
 import {
   BackupJob,
+  checkOmittedGroups,
   uncoveredKinds,
-  warnOfOmittedGroups,
   writeBackup,
 } from '@quorate/cluster/internal'
-import type { BackupWriter } from '@quorate/cluster/internal'
+import type { BackupWriter, Cut } from '@quorate/cluster/internal'
 import { ByteWriter } from '@quorate/core'
 import type { Router } from '../routing/router.ts'
 import { readEntries, writeEntry } from './captures.ts'
 import type { BackupEntry } from './captures.ts'
 import { askHosts, clusterSections } from './cluster-sections.ts'
+import { KeysCut } from './cut.ts'
 import { ServiceKeys, marksBlobStore } from './service-keys.ts'
 import { shardStates } from './shard-states.ts'
+import type { StatePart } from './shard-states.ts'
 import { usersSection } from './users-section.ts'
 import type { KvKey } from '../tuple.ts'
 
@@ -24,7 +26,7 @@ export interface KvBackups {
   /**
    * Streams a backup of the cluster's keys, users, topics, blobs and custom stores.
    *
-   * Memory use is bounded. The last call of `onProgress` lists the contents.
+   * The keys and all custom stores are of one moment. Memory use is bounded. The last call of `onProgress` lists the contents.
    *
    * @example
    * ```ts
@@ -39,7 +41,7 @@ export interface KvBackups {
    *
    * @throws `UNAUTHORIZED` if the user lacks the `admin` permission for all keys.
    * @throws `UNAVAILABLE` if no host can read a part of the data.
-   * @throws `NOT_SUPPORTED` if the hosts do not support backups.
+   * @throws `NOT_SUPPORTED` if the hosts do not support backups, or `skip` does not name a group of `replicate`.
    * @throws `CONFLICT` if a shard lacks keys after a forced recovery.
    * @throws `TIMEOUT` if a request misses its deadline, or a step of a reshard stalls for as long.
    */
@@ -78,9 +80,6 @@ export interface BackupOrigin {
   readonly store: string
 }
 
-const LOOSE =
-  'the shards of the backup may be from different moments, with whole transactions: a host ran an earlier release'
-
 type KeyTotals = Pick<BackupProgress, 'entries' | 'bytes' | 'shards'>
 
 /** Reads a cluster into a stream. */
@@ -105,16 +104,24 @@ export async function* backUp(
       `the backup lacks any service that ran only on the unreachable hosts ${cluster.unreachable.join(', ')}`,
     )
   }
-  warnOfOmittedGroups(job, found?.omittedGroups ?? [])
+  checkOmittedGroups(job, found?.omittedGroups ?? [])
   const sections = [
     ...(cluster?.hasUsers === true ? [usersSection(router, job, commandBytesMax)] : []),
     ...(cluster?.sections ?? []),
   ]
+  const keys = new KeysCut(router, job.call)
+  const write = (writer: BackupWriter, cut: Cut): AsyncIterable<Uint8Array> =>
+    writeKeys(
+      shardStates(router, keys.unread, cut, job.call),
+      writer,
+      new ServiceKeys(sections),
+      job,
+    )
   const plan = {
-    origin: { ...origin, shards: router.routes.serving.length },
+    origin: { ...origin, clusterIds: found?.clusterIds, shards: router.routes.serving.length },
     sections,
     required: uncoveredKinds(cluster?.kinds ?? [], sections),
-    keys: (writer: BackupWriter) => writeKeys(router, writer, new ServiceKeys(sections), job),
+    keys: Object.assign(keys, { write }),
     record: () => askHosts(router, { op: 'backup-end' }, job.call),
   }
   yield* writeBackup(plan, job)
@@ -126,22 +133,20 @@ export async function* backUp(
  * unfinished shard, and the last `replaced` complete shards. The totals are rolled back to match.
  */
 async function* writeKeys(
-  router: Router,
+  states: AsyncIterable<StatePart>,
   writer: BackupWriter,
   omitted: ServiceKeys,
   job: BackupJob,
 ): AsyncGenerator<Uint8Array> {
   let done: KeyTotals = { entries: 0, bytes: 0, shards: 0 }
   let now = done
-  /** The totals before each complete shard state. */
-  const before: KeyTotals[] = []
-  for await (const part of shardStates(router, job.call)) {
+  /** The complete states of an earlier cut. */
+  let replaced = job.progress.shards
+  for await (const part of states) {
     if (part.type === 'begin') {
-      const { shard, revision, replaced } = part
-      if (replaced > 0) [done] = before.splice(-replaced) as [KeyTotals]
       now = done
-      if (part.isLoose && job.progress.warnings?.includes(LOOSE) !== true) job.warn(LOOSE)
-      yield writer.numbers('begin', shard, revision, ...(replaced > 0 ? [replaced] : []))
+      yield writer.numbers('begin', part.shard, part.revision, ...(replaced > 0 ? [replaced] : []))
+      replaced = 0
     } else if (part.type === 'entries') {
       const all = readEntries(part.bytes)
       const entries = omitted.without(all)
@@ -152,7 +157,6 @@ async function* writeKeys(
         yield await writer.entries(entries.length === all.length ? part.bytes : encoded(entries))
     } else {
       now = { ...now, shards: now.shards + 1 }
-      before.push(done)
       done = now
       yield writer.numbers('end')
     }

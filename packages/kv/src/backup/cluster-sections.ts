@@ -1,7 +1,7 @@
 // Finds the sections of a cluster through the store's router, so embedded stores and remote clients share one path.
 import type { BackupSection } from '@quorate/cluster'
 import { fromJson, remoteSection } from '@quorate/cluster/internal'
-import type { AdminCallOptions } from '@quorate/cluster/internal'
+import type { AdminCallOptions, CutSection } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -44,27 +44,44 @@ export async function clusterSections(
     throw error
   }
   const sections = inventory.sections.map((section): BackupSection => {
-    let attempts = 0
-    /** The section for one export or import. After an interruption, any host that runs it takes over. */
-    async function attempt(call: CallOptions): Promise<BackupSection> {
-      const host = attempts++ === 0 ? section.host : await findHost(router, section.name, call)
-      return remoteSection(
+    const on = (host: NodeId): Omit<CutSection, 'clock'> =>
+      remoteSection(
         section,
-        (request, own) => askWhileUp(router, host, request, own),
+        (request, call) => askWhileUp(router, host, request, call),
         commandBytesMax,
       )
+    let current = on(section.host)
+    let hasFailed = false
+    /** The section for one export, import or cut. After an interruption, any host that runs it takes over. */
+    async function attempt(call: CallOptions): Promise<typeof current> {
+      if (hasFailed) current = on(await findHost(router, section.name, call))
+      hasFailed = false
+      return current
     }
-    return {
+    function fail(error: unknown): never {
+      // Release 0.8.0 refuses a cut as `MALFORMED`.
+      hasFailed ||= !isQuorateError(error, 'MALFORMED')
+      throw error
+    }
+    const found: Omit<CutSection, 'clock'> = {
       ...remoteSection(
         section,
         (request, call) => askHosts(router, request, call, [section.host]),
         commandBytesMax,
       ),
-      async *export(call) {
-        return yield* (await attempt(call)).export(call)
+      async *export(call, captured) {
+        try {
+          return yield* (captured ? current : await attempt(call)).export(call, captured)
+        } catch (error) {
+          return fail(error)
+        }
       },
-      import: async (records, call) => (await attempt(call)).import(records, call),
+      cut: async (step, call) =>
+        (step.type === 'prepare' ? await attempt(call) : current).cut(step, call).catch(fail),
+      import: async (records, call) => (await attempt(call)).import(records, call).catch(fail),
     }
+    // Only custom stores take part in the cut.
+    return Object.assign(found, section.name.startsWith('store-') && { clock: router.clock })
   })
   return { ...inventory, sections }
 }

@@ -1,8 +1,9 @@
-// Captures all shards at one moment (ADR 88). Leaders first finish the transactions across shards, then pause all writes and
-// capture. If no shard was written between its capture and the last capture, the states are those of that moment.
-import { KeysInTransitError } from '@quorate/cluster/internal'
-import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
-import type { CallOptions, ShardId } from '@quorate/core'
+// The part of the key shards in the cut of a backup (ADR 88). Leaders first finish the transactions across shards, and only
+// then pause all writes and capture.
+import { CutLost, KeysInTransitError, forAll } from '@quorate/cluster/internal'
+import type { Cut, CutPart } from '@quorate/cluster/internal'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
+import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
 import type { RangeJson } from '../machine/key-range.ts'
 import { retryIfKeysMoved } from '../routing/moved-keys.ts'
@@ -10,19 +11,15 @@ import type { Router } from '../routing/router.ts'
 import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { rangeHolds } from './captures.ts'
 import type { CaptureRequest, HeldState } from '../protocol/capture.ts'
-import { ShardNotServing, askHashShard, hasKeys } from './replaced-shards.ts'
+import { ShardNotServing, askHashShard, hasKeys, untilKeysAreServed } from './replaced-shards.ts'
 
 /** No key is in it. */
 const EMPTY: RangeJson = { start: '', end: '00' }
-/** Requests to so many shards are in flight at a time. Each further wave lengthens the pause of the first. */
-const REQUESTS_MAX = 4_096
 
 /** A state that a host holds. */
 export interface HeldShard extends HeldState {
   readonly shard: ShardId
   readonly range: RangeJson
-  /** Whether writes may have continued, because a host runs 0.2.0 or earlier. Transactions are still whole. */
-  isLoose?: boolean | undefined
 }
 
 type Pause = Pick<CaptureRequest & { op: 'capture' }, 'cut' | 'drainOnly' | 'pauseMs'>
@@ -33,53 +30,83 @@ interface Wanted {
   readonly start: string
 }
 
-/**
- * The states of all shards, in order; `undefined` if a write, split or merge came between them.
- *
- * @param pauseMs - how long a leader may hold writes
- * @throws ShardNotServing if a step of a reshard came before or between them
- */
-export async function captureCut(
-  router: Router,
-  pauseMs: number,
-  options: CallOptions,
-): Promise<HeldShard[] | undefined> {
-  const cut = newCut(router)
-  const held: HeldShard[] = []
-  const paused = new Set<ShardId>()
-  const pause = async (wanted: Wanted, how: Pause): Promise<HeldShard> => {
-    const state = await hold(router, wanted, { ...how, cut }, options)
-    if (state.steps !== undefined) paused.add(state.shard)
+export class KeysCut implements CutPart {
+  readonly clock: Clock
+  /** The captured states in key order. A reader removes each state that it takes over. */
+  readonly unread: HeldShard[] = []
+  readonly #router: Router
+  readonly #options: CallOptions
+  readonly #paused = new Set<ShardId>()
+  #hashShards: readonly Wanted[] | undefined
+  /** Whether the cut has more than one shard. A single capture is one moment by itself. */
+  #mustPause = false
+
+  constructor(router: Router, options: CallOptions) {
+    this.clock = router.clock
+    this.#router = router
+    this.#options = options
+  }
+
+  async prepare({ id: cut, parts }: Cut): Promise<void> {
+    const router = this.#router
+    if (router.ranged) await router.relearn()
+    this.#hashShards = router.ranged ? undefined : knownShards(router)
+    this.#mustPause = parts.length > 1 || knownShards(router).length > 1
+    // Plain writes continue while the backup waits for a leader or for an abandoned transaction.
+    if (this.#mustPause)
+      await this.#forAll(knownShards(router), async (wanted) => {
+        await this.#hold(wanted, { cut, drainOnly: true })
+      })
+  }
+
+  async capture({ id: cut, pauseMs }: Cut): Promise<void> {
+    const { unread } = this
+    const capture = async (wanted: Wanted): Promise<void> =>
+      void unread.push(await this.#hold(wanted, this.#mustPause ? { cut, pauseMs } : { cut }))
+    await this.#forAll(this.#hashShards ?? knownShards(this.#router), capture)
+    unread.sort((a, b) => a.shard - b.shard)
+    if (this.#router.ranged && !(await tiles(unread, capture))) throw new CutLost()
+  }
+
+  async verify({ id: cut, parts }: Cut): Promise<void> {
+    if (parts.length > 1 || this.unread.length > 1) {
+      await this.#forAll(this.unread, async (state) => {
+        if (!(await isUndisturbed(this.#router, state, cut, this.#options))) throw new CutLost()
+        this.#paused.delete(state.shard)
+      })
+    }
+    this.#resume(cut)
+  }
+
+  keepAlive(): void {
+    for (const held of this.unread)
+      pageOf(this.#router, held, { range: EMPTY, keep: true }, {}).catch(() => {})
+  }
+
+  release({ id: cut }: Cut): void {
+    this.#resume(cut)
+    release(this.#router, this.unread.splice(0))
+  }
+
+  async #hold(wanted: Wanted, pause: Pause): Promise<HeldShard> {
+    const state = await hold(this.#router, wanted, pause, this.#options)
+    this.#paused.add(state.shard)
     return state
   }
-  let isWhole = false
-  try {
-    if (router.ranged) await router.relearn()
-    const hashShards = router.ranged ? undefined : knownShards(router)
-    const isSharded = knownShards(router).length > 1
-    // Plain writes continue while the backup waits for a leader or for an abandoned transaction.
-    if (isSharded) {
-      await forAll(knownShards(router), async (wanted) => {
-        const state = await pause(wanted, { drainOnly: true })
-        if (state.capture !== 0) release(router, [state])
-      })
-    }
-    const capture = async (wanted: Wanted): Promise<void> =>
-      void held.push(await pause(wanted, isSharded ? { pauseMs } : {}))
-    await forAll(hashShards ?? knownShards(router), capture)
-    held.sort((a, b) => a.shard - b.shard)
-    isWhole = !router.ranged || (await tiles(held, capture))
-    if (isWhole && held.length > 1) {
-      await forAll(held, async (state) => {
-        if (await isUndisturbed(router, state, cut, options)) paused.delete(state.shard)
-        else isWhole = false
-      })
-    }
-  } finally {
-    for (const shard of paused) resume(router, shard, cut)
-    if (!isWhole) release(router, held)
+
+  #resume(cut: number): void {
+    for (const shard of this.#paused) resume(this.#router, shard, cut)
+    this.#paused.clear()
   }
-  return isWhole ? held : undefined
+
+  async #forAll<T>(items: readonly T[], call: (item: T) => Promise<void>): Promise<void> {
+    await forAll(items, call).catch((error: unknown) => {
+      if (!(error instanceof ShardNotServing)) throw error
+      throw new CutLost(undefined, () =>
+        untilKeysAreServed(this.#router, error.shard, this.#options, 'backup'),
+      )
+    })
+  }
 }
 
 function knownShards({ ranged, routes }: Router): readonly Wanted[] {
@@ -115,9 +142,9 @@ async function tiles(
 export async function recapture(
   router: Router,
   lost: HeldShard,
+  cut: number,
   options: CallOptions,
 ): Promise<HeldShard | undefined> {
-  const cut = newCut(router)
   const { start, end } = lost.range
   const state = await hold(
     router,
@@ -128,16 +155,10 @@ export async function recapture(
     if (!(error instanceof ShardNotServing)) throw error
   })
   if (state === undefined) return undefined
-  if (state.steps !== undefined) resume(router, state.shard, cut)
+  resume(router, state.shard, cut)
   const hasSameKeys =
     state.shard === lost.shard && state.range.start === start && state.range.end === end
-  const isLoose =
-    lost.isLoose === true ||
-    (state.changed === undefined &&
-      state.revision !== lost.revision &&
-      knownShards(router).length > 1)
-  if (hasSameKeys && isAlike(router, lost, { ...state, written: state.changed }))
-    return { ...state, isLoose }
+  if (hasSameKeys && isAlike(router, lost, { ...state, written: state.changed })) return state
   release(router, [state])
   return undefined
 }
@@ -149,32 +170,22 @@ async function isUndisturbed(
   cut: number,
   options: CallOptions,
 ): Promise<boolean> {
-  state.isLoose = true
-  // There are no transactions across shards while a host runs a release before 0.2.0.
-  if (state.steps === undefined) return true
-  for (const type of state.changed === undefined
-    ? (['prepared'] as const)
-    : (['cut', 'prepared'] as const)) {
-    try {
-      const now = await router.query(state.shard, { type, cut }, options, 'the backup')
-      if (!isAlike(router, state, now)) return false
-      // After a seal, the successors of the shard may have taken a write that a later capture depends on.
-      const maySeal = !router.ranged && now.revision !== state.revision
-      if (maySeal && !(await hasKeys(router, state.shard, options)))
-        throw new ShardNotServing(state.shard)
-      state.isLoose = now.type !== 'cut' && now.revision !== state.revision
-      // Keys expire during a pause, and a write in another shard may have depended on that.
-      if (now.type === 'cut' && now.changed > state.revision)
-        await pageOf(router, state, { range: EMPTY, keep: true, expiredBy: now.changed }, options)
-      return true
-    } catch (error) {
-      if (error instanceof ShardNotServing) throw error
-      // A host before 0.3.0 may lead by now, or check the request. The next capture reports any other failure.
-      if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
-        return false
-    }
+  try {
+    const now = await router.query(state.shard, { type: 'cut', cut }, options, 'the backup')
+    if (!isAlike(router, state, now)) return false
+    // After a seal, the successors of the shard may have taken a write that a later capture depends on.
+    const maySeal = !router.ranged && now.revision !== state.revision
+    if (maySeal && !(await hasKeys(router, state.shard, options)))
+      throw new ShardNotServing(state.shard)
+    // Keys expire during a pause, and a write in another shard may have depended on that.
+    if (now.changed > state.revision)
+      await pageOf(router, state, { range: EMPTY, keep: true, expiredBy: now.changed }, options)
+    return true
+  } catch (error) {
+    if (error instanceof ShardNotServing) throw error
+    // The next capture reports any lasting failure.
+    return false
   }
-  return state.steps === 0
 }
 
 /** Whether the state `a` is still current at `b`. In another epoch, keys of a range may have been written elsewhere. */
@@ -185,19 +196,6 @@ function isAlike(
 ): boolean {
   if ((b.written ?? 0) > a.revision) return false
   return (a.steps ?? 0) === (b.steps ?? 0) && (!router.ranged || a.epoch === b.epoch)
-}
-
-/** Two backups with the same number end each other's pause, which causes only a retry. */
-function newCut({ clock }: Router): number {
-  return 1 + Math.abs(Math.floor(clock.now() * 1_000))
-}
-
-/** Throws the first failure once no call is in flight. */
-async function forAll<T>(items: readonly T[], call: (item: T) => Promise<void>): Promise<void> {
-  for (let at = 0; at < items.length; at += REQUESTS_MAX) {
-    const outcomes = await Promise.allSettled(items.slice(at, at + REQUESTS_MAX).map(call))
-    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
-  }
 }
 
 async function hold(
@@ -219,13 +217,7 @@ async function hold(
     const asked = router.ranged
       ? router.admin(route, payload, { ...left, stays }, what)
       : askHashShard(router, shard, payload, left, what)
-    const answer = await asked.catch((error: unknown) => {
-      if (!isQuorateError(error, 'MALFORMED')) throw error
-      const message =
-        'the hosts run a version that cannot be backed up: install this one there first'
-      throw new QuorateError('NOT_SUPPORTED', message, { cause: error })
-    })
-    const held = JSON.parse(decodeUtf8(answer)) as HeldState
+    const held = JSON.parse(decodeUtf8(await asked)) as HeldState
     const { range, epoch: own = Number.POSITIVE_INFINITY } = held
     if (range === undefined && !router.ranged) {
       if (pause.cut !== undefined) resume(router, shard, pause.cut)
@@ -248,16 +240,8 @@ function lacksKeys(shard: ShardId, start: string): QuorateError {
 }
 
 /** A host releases a state with the last page of any range, or else once it is idle. */
-export function release(router: Router, states: readonly HeldShard[]): void {
+function release(router: Router, states: readonly HeldShard[]): void {
   for (const held of states) pageOf(router, held, { range: EMPTY }, {}).catch(() => {})
-}
-
-/** Keeps hosts from releasing states as idle. A failure shows when the state is read. */
-export function keepAlive(router: Router, states: readonly HeldShard[]): void {
-  // Hosts of 0.1.0 ignore `keep`.
-  for (const held of states.filter(({ steps }) => steps !== undefined)) {
-    pageOf(router, held, { range: EMPTY, keep: true }, {}).catch(() => {})
-  }
 }
 
 /** The first page of a range of a state. */

@@ -1,9 +1,6 @@
 // The requests with which a backup captures the state of a shard and reads it.
 import type { RangeJson } from '../machine/key-range.ts'
 
-/** The longest time for which backups hold a write at its leader. */
-export const WRITE_PAUSE_MS_MAX = 3_000
-
 /** A request about a held state. */
 export type CaptureRequest =
   /** To a shard's leader: holds its state, with `start` only where a key that is there would be in the shard. */

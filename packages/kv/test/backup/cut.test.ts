@@ -1,11 +1,24 @@
 // A backup whose last shard is captured late, after the pauses of the other shards have ended.
+import { Cut, CutLost } from '@quorate/cluster/internal'
 import { sleep } from '@quorate/core/internal'
 import { expect, test, vi } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
-import { captureCut } from '../../src/backup/cut.ts'
+import { KeysCut } from '../../src/backup/cut.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { decodeAdmin, encodeAdmin } from '../../src/protocol/admin.ts'
+import type { Router } from '../../src/routing/router.ts'
 import { openBank, stopBefore, transfer } from '../support/bank.ts'
+
+/** Makes one attempt at a cut, and releases it. */
+async function attemptCut(router: Router): Promise<void> {
+  const keys = new KeysCut(router, { timeoutMs: 30_000 })
+  const cut = Object.assign(new Cut([keys], undefined), { id: 1 })
+  try {
+    for (const step of ['prepare', 'capture', 'verify'] as const) await keys[step](cut)
+  } finally {
+    cut.release()
+  }
+}
 
 test.each(['transfer', 'merge'])(
   'a cut is discarded and released after a %s between its captures',
@@ -22,7 +35,7 @@ test.each(['transfer', 'merge'])(
       await sleep(fleet.clock, 2_000)
       return admin(...request)
     })
-    expect(await fleet.run(captureCut(store.router, 500, { timeoutMs: 30_000 }))).toBeUndefined()
+    await expect(fleet.run(attemptCut(store.router))).rejects.toThrow(CutLost)
     await fleet.pass(100)
     // A shard holds at most four states.
     for (const { machine } of store.served())
@@ -41,7 +54,7 @@ test('a cut is discarded if a captured shard has only prepared its part of a com
     }
     return admin(...request)
   })
-  expect(await fleet.run(captureCut(router, 500, { timeoutMs: 30_000 }))).toBeUndefined()
+  await expect(fleet.run(attemptCut(router))).rejects.toThrow(CutLost)
 })
 
 test('a backup by an older client is refused once a transaction has written to two shards', async () => {

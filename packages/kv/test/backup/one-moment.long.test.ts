@@ -1,14 +1,12 @@
 // A backup has all keys as of one moment, and pauses writers only for a bounded time.
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
-import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { BackupOptions, HostedKv } from '../../src/index.ts'
 import { decodeAdmin } from '../../src/protocol/admin.ts'
-import { WRITE_PAUSE_MS_MAX } from '../../src/protocol/capture.ts'
-import { WritePause } from '../../src/replica/write-pause.ts'
+import { waitsForPause } from '../../src/replica/write-pause.ts'
 import { balances, collect, openBank } from '../support/bank.ts'
 import { Log, bytes, put } from '../support/machine.ts'
 
@@ -136,43 +134,8 @@ test.each([
   expect([write.state, await fleet.run(balances(accounts, 'a'))]).toEqual(['done', [101]])
 })
 
-test('a backup warns if an older host cannot confirm the pause of a written shard', async () => {
-  const { fleet, kv, accounts } = await openBank()
-  const { router } = storeOf(kv)
-  const query = router.query.bind(router)
-  vi.spyOn(router, 'query').mockImplementation((...call) =>
-    call[1].type === 'cut' ? Promise.reject(new QuorateError('NOT_SUPPORTED', '')) : query(...call),
-  )
-  beforeLastShard(kv, 'capture', () => sleep(fleet.clock, 50).then(() => accounts.put('a', 1)))
-  let warnings: readonly string[] | undefined
-  await fleet.run(backUp(kv, { onProgress: (now) => ({ warnings } = now) }))
-  expect(warnings).toEqual([expect.stringContaining('different moments')])
-})
-
-test.each([
-  [1, 8_192],
-  [1_048_576, 4],
-])(
-  'overlapping pauses hold at most so many writes of %d bytes: %d, for a bounded time',
-  (size, most) => {
-    const clock = new ManualClock()
-    const pause = new WritePause(clock)
-    let released = 0
-    pause.begin(1, 1_000_000)
-    for (let count = 0; count <= most; count++) pause.hold(size, () => released++)
-    clock.advance(WRITE_PAUSE_MS_MAX - 1)
-    pause.begin(2, 1_000)
-    pause.end(1)
-    expect(released).toBe(0)
-    clock.advance(1)
-    expect(released).toBe(most)
-  },
-)
-
 test('a pause does not hold lease renewals', () => {
-  const pause = new WritePause(new ManualClock())
-  pause.begin(1, 500)
   const renewal = { type: 'touch', key: bytes('k'), ttlMs: 9, keepVersion: true } as const
   const commands = [[renewal], [renewal, put('k', '')]].map((ops) => new Log().command(1, 1, ops))
-  expect(commands.map((command) => pause.blocks(command))).toEqual([false, true])
+  expect(commands.map(waitsForPause)).toEqual([false, true])
 })

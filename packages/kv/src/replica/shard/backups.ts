@@ -1,10 +1,10 @@
 // Pauses cross-shard transactions and then all writes at one replica, so that a backup captures all shards at one moment.
+import { WritePause } from '@quorate/cluster/internal'
 import { sleep } from '@quorate/core/internal'
 import { closeCaptures } from '../../backup/captures.ts'
 import type { Respond } from '../../protocol/wire.ts'
 import { lockedError } from '../transaction-gate.ts'
 import type { TransactionGate } from '../transaction-gate.ts'
-import { WritePause } from '../write-pause.ts'
 import type { ShardReplicaContext } from './context.ts'
 
 const DRAIN_WAIT_MS = 200
@@ -37,22 +37,16 @@ export class ShardBackups {
     const deadline = this.#context.clock.now() + timeoutMs / 2
     try {
       await this.#drainTransactions(cut, timeoutMs)
-      if (pauseMs > 0 && !this.#closed) await this.#drainWrites(cut, pauseMs, deadline)
+      if (pauseMs > 0 && !this.#closed) {
+        this.writes.begin(cut, pauseMs)
+        await this.writes.drain(cut, this.#gate.queue.commandsInFlight(), deadline)
+      }
       if (this.#context.machine.transactions.hasStagedWrites) throw lockedError()
       return capture()
     } catch (error) {
       this.writes.end(cut)
       throw error
     }
-  }
-
-  /** Gives up without an error: proposals can hang, as on a full disk, and then do not disturb the backup. */
-  async #drainWrites(cut: number, pauseMs: number, deadline: number): Promise<void> {
-    this.writes.begin(cut, pauseMs)
-    const isProposing = this.#gate.queue.commandsInFlight()
-    const { clock } = this.#context
-    while (isProposing() && this.writes.has(cut) && clock.now() < deadline)
-      await sleep(clock, DRAIN_POLL_MS)
   }
 
   async #drainTransactions(cut: number, timeoutMs: number): Promise<void> {

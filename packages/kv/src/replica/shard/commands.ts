@@ -1,4 +1,6 @@
 // The write path of one replica: checks features, locks, epoch and quota, assigns the log time, and proposes.
+import { pausedError } from '@quorate/cluster/internal'
+import type { WritePause } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import {
   hasNewerVersion,
@@ -13,7 +15,7 @@ import type { PendingCommands } from '../pending-commands.ts'
 import type { ProposalBatcher } from '../proposal-batcher.ts'
 import { lockedError } from '../transaction-gate.ts'
 import type { TransactionGate } from '../transaction-gate.ts'
-import type { WritePause } from '../write-pause.ts'
+import { waitsForPause } from '../write-pause.ts'
 import type { ShardReplicaContext } from './context.ts'
 import type { Expiry } from './expiry.ts'
 import { requireFeature } from './feature-gate.ts'
@@ -96,7 +98,7 @@ export class ShardCommands {
     const { epoch, timeoutMs, respond } = call
     if (epoch < this.#context.machine.epoch) return this.#replies.wrongEpoch(respond)
     if (this.#awaitsKeys(payload, epoch)) return this.#replies.refuse(respond, receivingError())
-    if (this.#context.pause.blocks(payload)) return this.#hold(payload, call)
+    if (this.#context.pause.isActive && waitsForPause(payload)) return this.#hold(payload, call)
     const isReady = timeMs !== undefined && !this.#context.expiry.hasBacklog(timeMs)
     if (isReady && this.#isCurrent) return this.#propose(payload, timeMs, call)
     const { role, appliedIndex, lastIndex } = this.#context.replica.consensus()
@@ -141,8 +143,7 @@ export class ShardCommands {
     }
     // Its sender repeats a batched command alone, so that it delays no other response.
     if (!call.isBatched && this.#context.pause.hold(payload.length, proceed)) return
-    const error = new QuorateError('CONFLICT', 'a backup has paused writes', { retryable: true })
-    this.#replies.refuse(call.respond, error)
+    this.#replies.refuse(call.respond, pausedError())
   }
 
   /**
