@@ -16,11 +16,6 @@ const CHECK_EVERY_MS = 1_000
 const RETRY_MS = { first: 1_000, max: 300_000 }
 /** How often a cluster without data is read again. */
 const EMPTY_MS = 10_000
-/**
- * The longest wait between a new cluster's first data and its first backup, since that data may be the start of a restore.
- * It is below the hour after which `QuorateBackupOld` fires.
- */
-const FIRST_BACKUP_MS = 1_800_000
 /** A `write` that has neither read nor returned for this long has failed. */
 const STALLED_MS = 600_000
 /** A store that no host runs is left out after this many failures, since its hosts may only be starting. */
@@ -64,8 +59,6 @@ export class BackupScheduler {
   #partialAtMs = -Infinity
   /** The time that `write` gets after the end of the stream. It grows, since `write` may begin a long upload only then. */
   #finishMs = STALLED_MS
-  /** What this host has last found while it waited for the first backup. */
-  #data: 'unknown' | 'none' | 'found' = 'unknown'
 
   constructor(subject: BackupSubject, schedule: BackupSchedule) {
     this.#subject = subject
@@ -127,25 +120,10 @@ export class BackupScheduler {
   async #backUpAll(): Promise<number> {
     const { everyMs } = this.#schedule
     const isFirst = this.#subject.identity.record.backup === undefined
-    const delayMs = isFirst && this.#data !== 'found' ? await this.#firstDelayMs() : 0
-    if (delayMs > 0) return Math.min(everyMs, delayMs)
+    if (isFirst && (await this.#isEmpty())) return Math.min(everyMs, EMPTY_MS)
     await this.#backUp([])
     // Another host may have recorded the time, and this one may not know it yet.
     return everyMs
-  }
-
-  /**
-   * The time until a cluster without a backup is checked again; 0 to back it up now. A host that restarts with data does not
-   * wait, because frequent restarts would otherwise prevent the first backup.
-   */
-  async #firstDelayMs(): Promise<number> {
-    if (await this.#isEmpty()) {
-      this.#data = 'none'
-      return EMPTY_MS
-    }
-    const isNew = this.#data === 'none' || (await this.#subject.identity.decided) === 'bootstrap'
-    this.#data = 'found'
-    return isNew ? FIRST_BACKUP_MS : 0
   }
 
   /** A time in the future is from a wrong clock, and must not stop the backups. */

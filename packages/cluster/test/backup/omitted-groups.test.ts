@@ -1,4 +1,4 @@
-// The warning about groups that an application runs beside a cluster without keys.
+// Backups beside groups that an application runs beside a cluster without keys.
 import { raft } from '@quorate/raft'
 import { replicate } from '@quorate/runtime'
 import { expect, test } from 'vitest'
@@ -6,9 +6,10 @@ import { registerBackupSection } from '../../src/index.ts'
 import type { StandaloneCluster } from '../../src/index.ts'
 import { openCounters, simulated } from '../support/world.ts'
 
-async function warningsOf(cluster: StandaloneCluster): Promise<unknown> {
+async function warningsOf(cluster: StandaloneCluster, skip: string[] = []): Promise<unknown> {
   let warnings: unknown
   const chunks = cluster.backup({
+    skip,
     compress: false,
     onProgress: (progress) => (warnings = progress.warnings),
   })
@@ -16,17 +17,19 @@ async function warningsOf(cluster: StandaloneCluster): Promise<unknown> {
   return warnings
 }
 
-test('backup names up to ten groups of a reachable host that no section covers', async () => {
+test('backup fails for each group of a reachable host that neither skip nor a section covers', async () => {
   await simulated(openCounters, async ({ on, sim }) => {
     const { cluster, part } = on('a')
     const { host } = on('b').cluster
     await part.shard(0).add()
     expect(await warningsOf(cluster)).toBeUndefined()
-    for (const group of 'klmnopqrstu')
+    for (const group of 'klmnopqrstuv')
       await replicate(host, { group, consensus: raft(), voters: ['b'], initial: {}, commands: {} })
-    expect(await warningsOf(cluster)).toEqual([
-      expect.stringContaining('(k, l, m, n, o, p, q, r, s, t and more)'),
-    ])
+    await expect(warningsOf(cluster)).rejects.toThrow('(k, l, m, n, o, p, q, r, s, t and more)')
+    await expect(warningsOf(cluster, 'klmnopqrstu'.split(''))).rejects.toMatchObject({
+      code: 'NOT_SUPPORTED',
+      details: { groups: ['v'] },
+    })
     for (const id of 'ab') {
       registerBackupSection(on(id).cluster.host, {
         name: 'own',
@@ -40,8 +43,8 @@ test('backup names up to ten groups of a reachable host that no section covers',
       })
     }
     sim.crash('c')
-    expect(await warningsOf(cluster)).toEqual([
-      expect.stringContaining('(l, m, n, o, p, q, r, s, t, u)'),
+    expect(await warningsOf(cluster, ['*'])).toEqual([
+      'the backup skipped the groups l, m, n, o, p, q, r, s, t, u and more, as requested',
     ])
   })
 })

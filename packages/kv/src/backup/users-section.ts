@@ -58,6 +58,8 @@ export function usersSection(
   }
   /** Read once, so that the import and its retries do what the preview has shown. */
   let target: Promise<Target> | undefined
+  /** The existing users that differ from the backup. */
+  const changed = new Set<string>()
   return {
     name: 'users',
     async *export() {
@@ -73,12 +75,15 @@ export function usersSection(
         users: 'users whose password, tokens or permissions differ from the backup',
         removals: 'removals of users that the backup brings back',
       })
-      for await (const batch of batches(records, commandBytesMax / 2, before)) {
+      function includes([name, record]: NamedUser): boolean {
+        const current = before.users.get(name)
+        if (current !== undefined && contentOf(current) !== contentOf(record)) changed.add(name)
+        return before.restores(name)
+      }
+      for await (const batch of batches(records, commandBytesMax / 2, includes)) {
         for (const [name, record] of restoreUsers(table, batch, true) as NamedUser[]) {
-          const current = table.get(name)
-          if (current !== undefined && contentOf(current) !== contentOf(record))
-            discards.add('users', 1, name)
-          if (current === undefined && !before.addsUsers) discards.add('removals', 1, name)
+          if (changed.has(name)) discards.add('users', 1, name)
+          if (!table.has(name) && !before.addsUsers) discards.add('removals', 1, name)
           table.set(name, record)
         }
       }
@@ -93,7 +98,7 @@ export function usersSection(
       const before = await (target ??= readTarget())
       const names = Array.isArray(manifest) ? (manifest as string[]) : []
       const omitted = names.filter((name) => !before.restores(name))
-      const kept = omitted.filter((name) => before.users.has(name)).join(', ')
+      const kept = omitted.filter((name) => changed.has(name)).join(', ')
       const absent = omitted.filter((name) => !before.users.has(name)).join(', ')
       if (kept !== '') job.warn(`existing users keep their credentials and permissions: ${kept}`)
       if (absent !== '')
@@ -105,7 +110,8 @@ export function usersSection(
       const before = await (target ??= readTarget())
       const overwrite = job.users.length > 0
       let isHostBehind = false
-      for await (const users of batches(records, commandBytesMax / 2, before)) {
+      const includes = ([name]: NamedUser): boolean => before.restores(name)
+      for await (const users of batches(records, commandBytesMax / 2, includes)) {
         const { behind } = (await askMap({ op: 'user-restore', users, overwrite })) as UsersRestored
         isHostBehind = behind.length > 0
       }
@@ -122,13 +128,13 @@ function contentOf({ grants, password, tokens }: UserRecord): string {
 async function* batches(
   records: AsyncIterable<Uint8Array>,
   bytesMax: number,
-  target: Target,
+  includes: (user: NamedUser) => boolean,
 ): AsyncGenerator<NamedUser[]> {
   const batch: NamedUser[] = []
   let bytes = 0
   for await (const record of records) {
     const user = parseUser(record)
-    if (!target.restores(user[0])) continue
+    if (!includes(user)) continue
     if (batch.length > 0 && bytes + record.length > bytesMax) {
       yield batch.splice(0)
       bytes = 0

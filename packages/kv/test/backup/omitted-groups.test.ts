@@ -1,4 +1,4 @@
-// The warning about groups that an application runs beside a key-value store.
+// Backups beside groups that an application runs beside a key-value store.
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { replicate } from '@quorate/runtime'
@@ -18,7 +18,7 @@ async function warningsOf(all: Clusters, store: KvBackups): Promise<unknown> {
 }
 
 test.each([{}, undefined])(
-  'backup names the application groups of all hosts (managed: %j)',
+  'backup is complete only if skip names the application groups of all hosts (managed: %j)',
   async (managed) => {
     const all = new Clusters()
     const kv = await all.start('ab', { managed })
@@ -27,9 +27,14 @@ test.each([{}, undefined])(
     await addGroup(all, 'b', 'kv-cart')
     await all.serve('a', 'a')
     for (const store of [kv, await all.client('a')]) {
-      expect(await warningsOf(all, store)).toEqual([
-        'the backup omits groups created with replicate or createReplica (kv-cart, shop): use defineStore for state that needs backups',
-      ])
+      await expect(all.backup(store)).rejects.toMatchObject({
+        code: 'NOT_SUPPORTED',
+        message: expect.stringMatching(/\(kv-cart, shop\).*--skip/),
+      })
+      await expect(all.backup(store, { skip: ['shop'] })).rejects.toThrow('(kv-cart)')
+      const deferRecord = vi.fn<() => void>()
+      await all.backup(store, { skip: ['shop', 'kv-*'], deferRecord })
+      expect(deferRecord).toHaveBeenCalledOnce()
     }
   },
 )
@@ -50,7 +55,7 @@ test('backup does not name the groups of a store that is starting', async () => 
   expect(warnings).toEqual([undefined])
 })
 
-test('backup succeeds if a host cannot list its groups, as in release 0.2.0', async () => {
+test('backup ignores a host that cannot list its groups, as in release 0.2.0', async () => {
   const all = new Clusters()
   const old = await all.host('b')
   const serve = old.serve.bind(old)
@@ -60,5 +65,5 @@ test('backup succeeds if a host cannot list its groups, as in release 0.2.0', as
   const kv = await all.start('ab')
   await addGroup(all, 'a', 'shop')
   await addGroup(all, 'b', 'cart')
-  expect(await warningsOf(all, kv)).toEqual([expect.stringContaining('(shop)')])
+  await expect(all.backup(kv)).rejects.toThrow('(shop)')
 })

@@ -36,7 +36,8 @@ test('a dry run and a declined restore change nothing, and the dry run predicts 
     kv.admin.changeUsers({ type: 'password', name: 'root', password: { id: 'p2', hash: 'y' } }),
   )
   const before = stateOf(kv)
-  const plan = await all.run(kv.restore(source, { overwrite, dryRun: true }))
+  const users = ['root']
+  const plan = await all.run(kv.restore(source, { overwrite, users, dryRun: true }))
   expect(plan.discarded).toMatchObject([
     { section: 'keys', count: 1, examples: ['"a/1"'] },
     { section: 'users', count: 1, examples: ['root'] },
@@ -46,7 +47,7 @@ test('a dry run and a declined restore change nothing, and the dry run predicts 
   ).rejects.toMatchObject({ code: 'ABORTED' })
   await expect(all.run(kv.restore(source))).rejects.toThrow('--overwrite --dry-run')
   expect(stateOf(kv)).toEqual(before)
-  expect(await all.run(kv.restore(source, { overwrite, confirm: () => true }))).toEqual(plan)
+  expect(await all.run(kv.restore(source, { overwrite, users, confirm: () => true }))).toEqual(plan)
   expect(await all.run(kv.restore(source, { overwrite, dryRun: true }))).toEqual(
     await inspectBackup(source),
   )

@@ -178,6 +178,7 @@ describe('backup', () => {
       { op: 'raise-revision', shard: 0, above: 0 },
       { op: 'end-sessions', shard: 0 },
       { op: 'backup-end' },
+      { op: 'restore-origin', ids: ['other'] },
     ] as const) {
       const sent = { kind: 'admin', timeoutMs: 1_000, payload: encodeAdmin(request) } as const
       const reply = new Promise((resolve) =>
@@ -378,7 +379,7 @@ describe('restore', () => {
     })
   })
 
-  test('replaces an existing user only with overwrite, also the user who restores', async () => {
+  test('replaces an existing user only if it is named, also the user who restores', async () => {
     const { all, source } = await backedUp()
     const kv = await all.start('x')
     await notesOn(all, 'x')
@@ -396,7 +397,7 @@ describe('restore', () => {
       expect.stringMatching(/keep.*: root$/),
     ])
     expect([kv.access.passwordOf('root')?.id, kv.access.has('app')]).toEqual(['p2', true])
-    await all.run(client.restore(source, { overwrite: true }))
+    await all.run(client.restore(source, { overwrite: true, users: ['root'] }))
     expect(kv.access.passwordOf('root')?.id).toBe('p1')
   })
 
