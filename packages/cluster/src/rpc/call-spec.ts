@@ -48,6 +48,8 @@ export interface RequestExchange<Request> {
   send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void
   /** The best of these hosts for a request that any of them can serve. */
   nearest(hosts: readonly NodeId[]): NodeId | undefined
+  /** Why no host serves this client. It explains the timeout of a call that was still waiting for a session. */
+  refusal?(): QuorateError | undefined
 }
 
 /** A request to a shard. */

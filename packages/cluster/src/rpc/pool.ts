@@ -208,7 +208,7 @@ export class Pool<
     // The host that has refused this client may have no replica, and so get no request itself.
     const onReply = (reply: Reply): void => {
       const isUnsent = !reply.ok && reply.error.code === 'UNAVAILABLE'
-      const refusal = isUnsent ? this.#refusal() : undefined
+      const refusal = isUnsent ? this.refusal() : undefined
       respond(refusal === undefined ? reply : errorReply(0, refusal))
     }
     // Requests outside a call share their attempts, and one would take the response of another host at this address.
@@ -224,7 +224,7 @@ export class Pool<
   /** The error of a request that no host can get. */
   unreachable(): QuorateError {
     const why = this.#lastFailure instanceof Error ? `: ${this.#reasons()}` : ''
-    return this.#refusal() ?? new QuorateError('UNAVAILABLE', `no host can be reached${why}`)
+    return this.refusal() ?? new QuorateError('UNAVAILABLE', `no host can be reached${why}`)
   }
 
   async close(): Promise<void> {
@@ -291,7 +291,7 @@ export class Pool<
   }
 
   /** A host's refusal of this client, unless another host has accepted it. */
-  #refusal(): QuorateError | undefined {
+  refusal(): QuorateError | undefined {
     if (this.open.length > 0) return undefined
     // A discovered address that has never accepted this client may lead to another cluster.
     return [...this.#byAddress.values()].find(

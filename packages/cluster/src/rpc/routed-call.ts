@@ -195,7 +195,7 @@ export class RoutedCall<T, Request> implements Expiring {
     if (this.#awaitsNested()) return
     const failure = this.#context.failure?.()
     if (failure !== undefined && !this.#unknown()) return this.#end(failure)
-    const error = failure ?? (this.#last && errorOf(this.#last))
+    const error = failure ?? (this.#last ? errorOf(this.#last) : this.#context.exchange.refusal?.())
     const closed = this.#context.isClosed()
     const within = closed ? 'before the store was closed' : `within ${this.#timeoutMs} ms`
     if (this.#unknown()) {

@@ -25,7 +25,6 @@ const notes = defineStore({
   perKey: { text: '' },
   commands: { set: (note, text: string) => void (note.text = text) },
   queries: { text: (note) => note.text },
-  access: { text: () => true },
 })
 
 /** Clusters of one host that replace each other at the same addresses, and clients of the first. */
