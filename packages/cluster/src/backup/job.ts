@@ -59,8 +59,8 @@ export class BackupJob {
     const { dryRun = false, confirm, deferRecord } = options
     const flat = flatPrefix(options.prefix)
     const prefix = typeof flat === 'string' ? encodeUtf8(flat) : flat
-    if (!Array.isArray(skip))
-      throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
+    if (!Array.isArray(skip) || skip.some((name) => typeof name !== 'string'))
+      throw invalid(`skip must be an array such as ['blobs'], got ${JSON.stringify(skip)}`)
     if (!Array.isArray(users))
       throw invalid(`users must be an array such as ['shop'], got a ${typeof users}`)
     if (users.length > 0 && (prefix !== undefined || skip.includes('users')))
@@ -100,7 +100,7 @@ export class BackupJob {
     const skipped = this.dryRun ? 'would skip' : 'skipped'
     for (const name of new Set(this.skip)) {
       const isScheduled = this.#scheduledSkip.includes(name)
-      const isGroup = what === 'backup' && (this.skippedGroups.includes(name) || /\*$/.test(name))
+      const isGroup = what === 'backup' && (this.skippedGroups.includes(name) || name.endsWith('*'))
       if (names.includes(name)) {
         this.isPartial ||= !isScheduled
         this.warn(`the ${what} ${skipped} ${name}, as requested`)

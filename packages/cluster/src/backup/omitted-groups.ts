@@ -60,7 +60,7 @@ export async function omittedGroups(
 export function checkOmittedGroups(job: BackupJob, groups: readonly GroupId[]): void {
   const isSkipped = (group: GroupId): boolean =>
     job.skip.some((name) =>
-      /\*$/.test(name) ? group.startsWith(name.slice(0, -1)) : group === name,
+      name.endsWith('*') ? group.startsWith(name.slice(0, -1)) : group === name,
     )
   const unnamed = groups.filter((group) => !isSkipped(group))
   if (unnamed.length > 0) {
