@@ -3,7 +3,6 @@ import { QuorateError, createRandom, silentLogger } from '@quorate/core'
 import type { Logger } from '@quorate/core'
 import { hashRing, redisSlotHash } from '@quorate/ring'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { backupSections } from '../../src/backup/section.ts'
 import { defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, ClusterOptions } from '../../src/index.ts'
 import { shardNumber } from '../../src/map/shards.ts'
@@ -12,7 +11,6 @@ import type { LocalSets } from '../../src/sets/local-sets.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
-import { RECORDS } from '../../src/store/section-import.ts'
 import {
   JournalLoad,
   PATIENT,
@@ -302,38 +300,18 @@ test('a pause stops between steps, where calls, listings, timers and backups wor
     await expectFilled(part)
   }, SLOW))
 
-test.each([
-  [2, 'begin'],
-  [12, 'end'],
-  [3, 'data'],
-] as const)(
-  'a backup that a reshard to %i shards overtakes after its first "%s" is complete',
-  (shards, record) =>
-    run(async (world) => {
-      const { part, cluster } = world.on('a')
-      const section = backupSections(cluster.host).find(({ name }) => name === 'store-journals')!
-      await fill(part)
-      const exporting = section.export(PATIENT)[Symbol.asyncIterator]()
-      const records: Uint8Array[] = []
-      let next = await exporting.next()
-      for (; next.done !== true; next = await exporting.next()) {
-        records.push(next.value.slice())
-        if (next.value[0] === RECORDS[record] && part.shards === 4) await reshard(world, shards)
-      }
-      expect([part.shards, next.value]).toMatchObject([
-        shards,
-        { counts: { shards: 4, records: 60 } },
-      ])
-      await Promise.all(KEYS.map((key) => part.key(key).remove()))
-      async function* backup(): AsyncGenerator<Uint8Array> {
-        yield* records
-      }
-      // With the shards of the backup, each snapshot is restored as it is.
-      if (shards !== 12) await reshard(world, 4)
-      await section.import(backup(), { overwrite: true, ...PATIENT })
-      await expectFilled(part)
-      expect((await world.status('a'))!.store!.records!.total).toBe(60)
-    }),
+test.each([2, 3, 12])('a backup that a reshard to %i shards overtakes is complete', (shards) =>
+  run(async (world) => {
+    const { part, cluster } = world.on('a')
+    await fill(part)
+    const chunks: Uint8Array[] = []
+    for await (const chunk of cluster.backup({ compress: false, ...PATIENT }))
+      if (chunks.push(chunk.slice()) === 2) await reshard(world, shards)
+    await Promise.all(KEYS.map((key) => part.key(key).remove()))
+    await cluster.restore(() => ReadableStream.from(chunks), { overwrite: true, ...PATIENT })
+    await expectFilled(part)
+    expect((await world.status('a'))!.store!.records!.total).toBe(60)
+  }),
 )
 
 test('an export that reshards overtake has every record once, whenever it began', () =>

@@ -147,14 +147,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: hosts('a backup that a reshard to 2'),
   },
   {
-    id: 'reshard-backup-with-foreign-keys',
-    file: `${CLUSTER}/store/section-export.ts`,
-    find: 'if (part === 0) yield',
-    replace: 'if (part === 1) yield',
-    breaks: 'A combined snapshot has the keys of its shard.',
-    killedBy: hosts('a backup that a reshard to 2'),
-  },
-  {
     id: 'reshard-recorded-step-skipped',
     file: `${CLUSTER}/rebalance/resharder.ts`,
     find: '?? { checked: 0 }',

@@ -132,7 +132,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-backup-abandons-state',
     file: 'packages/kv/src/backup/cut.ts',
-    find: 'if (!isWhole) release(router, held)',
+    find: 'release(this.#router, this.unread.splice(0))',
     replace: 'void release',
     breaks: 'A backup leaves no state held that it does not read after a merge of ranges.',
     killedBy: ['packages/kv/test/backup/cut.test.ts'],
