@@ -8,7 +8,7 @@ import type { Cluster, StandaloneCluster } from '../../src/index.ts'
 import { ShardCaptures } from '../../src/store/shard-capture.ts'
 import { StoreSection } from '../../src/store/store-section.ts'
 import { PATIENT, backupOf } from '../support/journals.ts'
-import { repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
+import { machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 
 repeatWithRecordsOnDisk()
 afterEach(() => void vi.restoreAllMocks())
@@ -24,9 +24,11 @@ function openStores(cluster: Cluster) {
         commands: { add: (record) => ++record.count },
         queries: { get: (record) => record.count },
       }),
-    ).key('k', PATIENT)
-  const [first, second] = [counter('first'), counter('second')]
+    )
+  const store = counter('first')
+  const [first, second] = [store.key('k', PATIENT), counter('second').key('k', PATIENT)]
   return {
+    store,
     add: async () => [await first.add(), await second.add()],
     get: async () => [await first.get(), await second.get()],
   }
@@ -102,6 +104,11 @@ test('a backup that is not read to its end releases its captures', () =>
       for (const _ of ['header', 'section']) await backup.next()
       await backup.return?.()
       await pass(100)
+    }
+    for (const id of 'abc') {
+      const { records } = machineOf(on(id).part.store, 1)
+      const onDisk = records as { members?: { captures: { all: unknown[] } } }
+      expect(onDisk.members?.captures.all ?? []).toEqual([])
     }
     await cluster.restore(await backupOf(cluster), { overwrite: true })
     expect(await part.get()).toEqual([1, 1])

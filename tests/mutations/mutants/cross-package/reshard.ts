@@ -139,12 +139,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: hosts('a running task keeps its lease'),
   },
   {
-    id: 'reshard-backup-of-sealed-shard',
-    file: `${CLUSTER}/store/shard-backup.ts`,
-    find: 'return whileServing(describe(timeoutMs))',
-    replace: 'return describe(timeoutMs)',
-    breaks: 'A backup takes no snapshot of a replaced shard.',
-    killedBy: hosts('a backup that a reshard to 2'),
+    id: 'reshard-backup-ignores-writes',
+    file: `${CLUSTER}/store/section-export.ts`,
+    find: "isWritten ? { lost: 'written' } : {}",
+    replace: 'isWritten ? {} : {}',
+    breaks: 'A backup has a write to one store without an earlier write to another.',
+    killedBy: [
+      { file: 'packages/cluster/test/backup/cut.long.test.ts', name: 'a write comes between' },
+    ],
   },
   {
     id: 'reshard-recorded-step-skipped',
