@@ -13,6 +13,7 @@ import { fenceShards } from './fence-shards.ts'
 import { selectedEntries } from './inspect.ts'
 import { KeysPreview } from './preview-keys.ts'
 import type { RestoreContext } from './preview-keys.ts'
+import { recordOrigin } from './record-origin.ts'
 import { ServiceKeys } from './service-keys.ts'
 import { usersSection } from './users-section.ts'
 import { Writes } from './writes.ts'
@@ -59,7 +60,9 @@ export async function restoreInto(
   const importKeys = (pages: AsyncIterable<Uint8Array>): Promise<void> =>
     writeKeys(context, pages, serviceKeys, job)
   try {
-    return await restoreBackup({ sections, check, prepare, importKeys }, source, contents, job)
+    const target = { sections, check, prepare, importKeys }
+    const done = await restoreBackup(target, source, contents, job)
+    return await recordOrigin(router, cluster, job, done)
   } finally {
     if (contents.sections.has('users')) {
       // If this fails, the permissions end with the connection or the next change of users.
