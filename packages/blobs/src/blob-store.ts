@@ -22,6 +22,7 @@ import type {
 import { infoOf } from './catalog/catalog.ts'
 import { blobSection } from './cluster/backup-section.ts'
 import { serveCluster } from './cluster/service.ts'
+import { checkOpen } from './context.ts'
 import type { BlobsContext } from './context.ts'
 import { download } from './download.ts'
 import { Census } from './maintenance/census.ts'
@@ -85,6 +86,7 @@ export class BlobStore implements HostedBlobs {
   async put(name: string, body: BlobBody, options: BlobPutOptions = {}): Promise<BlobInfo> {
     rejectUnknownOptions(options, ['ifVersion', 'type', 'signal'], 'put')
     return this.#run(options, (signal) => {
+      checkOpen(this.#context)
       checkName(name)
       optionalInteger('ifVersion', options.ifVersion, 0)
       if (options.type !== undefined) checkText('the type of a blob', options.type, TYPE_BYTES_MAX)
@@ -98,6 +100,7 @@ export class BlobStore implements HostedBlobs {
       const range = { ...options }
       optionalInteger('end', range.end, optionalInteger('start', range.start, 0) ?? 0)
       const blob = await this.#context.catalog.current(name, signal)
+      checkOpen(this.#context)
       return (
         blob && {
           info: infoOf(name, blob),
@@ -111,6 +114,7 @@ export class BlobStore implements HostedBlobs {
     return this.#call('stat', options, [], async (signal) => {
       checkName(name)
       const blob = await this.#context.catalog.current(name, signal)
+      checkOpen(this.#context)
       return blob && infoOf(name, blob)
     })
   }
@@ -118,6 +122,7 @@ export class BlobStore implements HostedBlobs {
   delete(name: string, options: BlobWriteOptions = {}): Promise<boolean> {
     return this.#call('delete', options, ['ifVersion'], (signal) => {
       checkName(name)
+      checkOpen(this.#context)
       return this.#context.catalog.delete(
         name,
         optionalInteger('ifVersion', options.ifVersion, 0),
@@ -140,6 +145,7 @@ export class BlobStore implements HostedBlobs {
         const { value: row } = await tasks.run(options.signal, (signal) =>
           abortable(rows.next(), signal),
         )
+        checkOpen(this.#context)
         if (row === undefined) return
         if (row.value.blob !== undefined) yield infoOf(row.key, row.value.blob)
       }

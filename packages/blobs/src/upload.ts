@@ -7,6 +7,7 @@ import type { BlobBody, BlobInfo, BlobPutOptions } from './blobs.ts'
 import type { Failures } from './blocks/exchange.ts'
 import { describeFailures } from './blocks/exchange.ts'
 import { infoOf } from './catalog/catalog.ts'
+import { checkOpen } from './context.ts'
 import type { BlobsContext } from './context.ts'
 import { split } from './split.ts'
 import { attempts, checkSignal } from './tasks.ts'
@@ -53,6 +54,7 @@ export async function putBlob(
     const modifiedMs = restored?.modifiedMs ?? Math.floor(host.clock.wallNow())
     const version = restored?.version ?? 0
     const blob = { upload, blockBytes, sizeBytes, sha256, modifiedMs, type, version }
+    if (restored === undefined) checkOpen(context)
     const committed = await catalog.commit(name, blob, ifVersion, signal)
     void tasks.run(undefined, (own) => scheduleRepair(context, topology, own)).catch(() => {})
     return infoOf(name, committed)

@@ -18,6 +18,8 @@ export const REASONS = [
   'server-option',
   // The client has reached a cluster that is neither its own, nor restored from its own.
   'other-cluster',
+  // A restore has closed the data until it has finished.
+  'restoring',
 ] as const
 
 export type Reason = (typeof REASONS)[number]

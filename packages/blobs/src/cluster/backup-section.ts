@@ -4,6 +4,7 @@ import type { BackupSection } from '@quorate/cluster'
 import { Discards } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { BlobInfo, Blobs } from '../blobs.ts'
+import { sectionOf } from '../context.ts'
 import type { BlobsContext } from '../context.ts'
 import { importBlobs } from './import-blobs.ts'
 import { serviceName } from './service.ts'
@@ -16,7 +17,7 @@ export function blobSection(
   blobs: Pick<Blobs, 'get' | 'list' | 'stat'>,
 ): BackupSection {
   const { kvName, name: store, tasks } = context
-  const section = store === 'default' ? 'blobs' : `blobs/${store}`
+  const section = sectionOf(context)
   return {
     name: section,
     covers: serviceName(store),
@@ -57,8 +58,11 @@ export function blobSection(
           `the backup has blobs of format ${JSON.stringify(manifest)}; upgrade the hosts`,
         )
       }
-      for await (const { name } of blobs.list({ signal })) {
+      await tasks.run(signal, (own) => context.ready(own))
+      // `blobs.list` is closed during a restore.
+      for await (const { key: name, value } of context.catalog.names.scan({ signal })) {
         if (overwrite) return
+        if (value.blob === undefined) continue
         throw new QuorateError('CONFLICT', `the cluster has blobs, such as ${JSON.stringify(name)}`)
       }
     },

@@ -217,6 +217,20 @@ export interface SetAdmin {
    * ```
    */
   forget(name: string, options?: CallOptions): Promise<void>
+  /**
+   * Opens the data that an unfinished restore has closed, and stops that restore.
+   *
+   * What the restore has written stays, so the data may be incomplete. Repeat the restore instead,
+   * if you can.
+   *
+   * @returns Whether a restore was unfinished.
+   *
+   * @example
+   * ```ts
+   * await cluster.admin.abandonRestore()
+   * ```
+   */
+  abandonRestore?(options?: CallOptions): Promise<boolean>
 }
 
 /** The commands of `cluster.admin`. */
@@ -230,7 +244,9 @@ export interface ClusterAdmin extends HostAdmin, SetAdmin {}
  */
 export interface Reconfigurable {
   /** The commands that other implementations may lack. */
-  readonly admin: Required<Pick<ClusterAdmin, 'reshard' | 'setConsensus' | 'verify' | 'forget'>>
+  readonly admin: Required<
+    Pick<ClusterAdmin, 'reshard' | 'setConsensus' | 'verify' | 'forget' | 'abandonRestore'>
+  >
 }
 
 /**

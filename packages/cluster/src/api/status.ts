@@ -188,6 +188,8 @@ export interface ClusterStatus {
   readonly failuresTolerated: number
   /** The first 11 groups of `replicate` or `createReplica`, which status, verification and backups omit; absent if there is none. */
   readonly omittedGroups?: readonly string[] | undefined
+  /** Says what an unfinished restore has closed; absent if there is none. */
+  readonly restoring?: string | undefined
 }
 
 /** The consensus algorithm of a cluster, and how many groups have yet to change to it. */

@@ -3,6 +3,7 @@ import { QuorateError, abortError, encodeUtf8, flatPrefix, isQuorateError } from
 import type { CallOptions, Key, KeyPart } from '@quorate/core'
 import type { OptionNames } from '@quorate/core/internal'
 import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } from './api.ts'
+import type { RestoreAttempt } from './closing.ts'
 
 const TIMEOUT_MS = 60_000
 /** These names are valid in `skip` even if the cluster has no such data, so that one script fits all clusters. */
@@ -42,6 +43,8 @@ export class BackupJob {
   isPartial = false
   /** In a restore: the cluster IDs of the backup, from its header on. */
   origin: readonly string[] = []
+  /** In a restore: the attempt; absent if the target cannot be closed. */
+  attempt: RestoreAttempt | undefined
   /** In a backup: the groups that `skip` leaves out. */
   skippedGroups: readonly string[] = []
   readonly #scheduledSkip: readonly string[]
@@ -88,6 +91,11 @@ export class BackupJob {
     this.#scheduledSkip = scheduledSkip
     this.users = users
     this.#onProgress = options.onProgress
+  }
+
+  /** Whether an earlier restore has closed data, which therefore cannot be compared with the backup. */
+  get findsClosed(): boolean {
+    return this.attempt?.found.restore !== undefined
   }
 
   /** Whether a restore includes a section, `keys` or `versions`. */

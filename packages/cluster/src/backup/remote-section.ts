@@ -81,12 +81,12 @@ export function remoteSection(
     options: SectionRestoreOptions,
     captured?: Captured,
   ): Promise<string> {
-    const { overwrite } = options
+    const { overwrite, pass } = options
     const timeoutMs = Math.ceil(Math.min(options.timeoutMs ?? Infinity, TIMEOUT_MAX_MS))
     const { body } = await call(
       name,
       send,
-      { op: 'section-open', section: name, mode, overwrite, pageBytes, timeoutMs, captured },
+      { op: 'section-open', section: name, mode, overwrite, pass, pageBytes, timeoutMs, captured },
       options,
     )
     return decodeUtf8(body)

@@ -1,27 +1,48 @@
-// Restores a verified backup. Every check and the caller's confirmation come before the first write.
+// Restores a verified backup: checks the target, asks the caller, closes the target, checks it again, and writes.
 import { QuorateError, isQuorateError } from '@quorate/core'
+import type { RestoreScope } from '../protocol/restore-state.ts'
 import type { BackupProgress, BackupSource, Discarded, SectionContents } from './api.ts'
 import { mayRetrySection } from './backup.ts'
 import { BlockCursor } from './block-cursor.ts'
+import { isRepeat, whileClosed } from './closing.ts'
 import { unknownDiscards } from './discards.ts'
 import type { BackupJob } from './job.ts'
 import { recordsOf } from './records.ts'
-import type { BackupSection, SectionSummary } from './section.ts'
+import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
+import { checksumOf } from './verify.ts'
 import type { BackupContents, PreviewTarget } from './verify.ts'
 
 const CONFLICT_REMEDY =
   'nothing was restored: use an empty cluster, or select only what is missing with prefix (--prefix) or skip (--skip). Overwriting discards newer data; list it first with overwrite and dryRun (--overwrite --dry-run)'
 
+/** The sections that refuse clients during a restore. A repeat may replace their data without `overwrite`. */
+const CLOSING_SECTION = /^(store-|(topics|blobs)(\/|$))/
+
 type Checked = Pick<BackupProgress, 'entries' | 'bytes' | 'discarded'>
 
 /** The cluster that a backup is restored into. */
 export interface RestoreTarget extends PreviewTarget {
+  /** The closed prefix and the service prefixes of the keys. */
+  readonly keyScope?: Pick<RestoreScope, 'prefix' | 'except'>
   /** Throws if `prepare` or `importKeys` would be refused. Returns the keys to restore, and what they replace. */
-  check?(): Promise<Checked>
+  check?(overwrite: boolean): Promise<Checked>
+  /** Called once the target is closed: settles the writes in flight, and throws if the keys now conflict. */
+  settle?(overwrite: boolean, pass: number): Promise<void>
   /** Called after all sections have accepted the restore, before the first import. */
   prepare?(): Promise<void>
   /** Writes pages of entries; absent in a cluster without keys. */
-  importKeys?(pages: AsyncIterable<Uint8Array>): Promise<void>
+  importKeys?(pages: AsyncIterable<Uint8Array>, pass: number | undefined): Promise<void>
+}
+
+/** A restore whose sections are chosen. */
+interface Restore {
+  readonly target: RestoreTarget
+  readonly source: BackupSource
+  readonly contents: BackupContents
+  readonly sections: ReadonlyMap<string, BackupSection>
+  readonly job: BackupJob
+  /** Whether an earlier attempt has passed the checks, and has written a part. */
+  readonly isRepeat: boolean
 }
 
 /** Checks the target, then writes a verified backup into it. */
@@ -31,29 +52,48 @@ export async function restoreBackup(
   contents: BackupContents,
   job: BackupJob,
 ): Promise<BackupProgress> {
+  const { attempt } = job
   const listed = selectSections(contents, job)
   const sections = sectionsToImport(target, contents, listed, job)
-  const { discarded = [], ...keys } = await checkTarget(target, sections, contents, job)
+  const keys = target.importKeys !== undefined && job.includes('keys') ? ['keys'] : []
+  const closed = [...keys, ...[...sections.keys()].filter((name) => name !== 'users').sort()]
+  const scope = { backup: checksumOf(contents), sections: closed, ...target.keyScope }
+  const repeats = attempt !== undefined && isRepeat(attempt.found, scope, job.overwrite)
+  const restore = { target, source, contents, sections, job, isRepeat: repeats }
+  const { discarded = [], ...totals } = await withRemedy(job, checkTarget(restore))
   job.progress = {
     ...job.progress,
     shards: contents.whole.size,
     ...(discarded.length > 0 && { discarded }),
   }
-  const plan = { ...job.progress, ...keys, ...(listed.length > 0 && { sections: listed }) }
+  const plan = { ...job.progress, ...totals, ...(listed.length > 0 && { sections: listed }) }
   if (job.dryRun) return plan
   if (job.confirm !== undefined && !(await job.confirm(plan))) {
     const message = 'the restore was not confirmed; nothing was restored'
     throw new QuorateError('ABORTED', message, { retryable: false })
   }
   job.checkSignal('the restore')
-  await target.prepare?.()
+  if (attempt === undefined || closed.length === 0) {
+    await target.prepare?.()
+    await write(restore, undefined)
+  } else {
+    await whileClosed(attempt, scope, job.call, {
+      check: (pass) => withRemedy(job, checkClosed(restore, pass)),
+      write: (pass) => write(restore, pass),
+    })
+  }
+  return job.progress
+}
+
+async function write(restore: Restore, pass: number | undefined): Promise<void> {
+  const { target, source, contents, sections, job } = restore
   let cursor = new BlockCursor(source, job)
   let position = 0
   try {
     while (cursor.block?.type !== 'complete') {
       const { block } = cursor
       if (block?.type === 'begin' && target.importKeys !== undefined && job.includes('keys')) {
-        await target.importKeys(cursor.entries(contents.whole))
+        await target.importKeys(cursor.entries(contents.whole), pass)
         continue
       }
       await cursor.advance()
@@ -61,10 +101,12 @@ export async function restoreBackup(
       if (!job.includes(block.name)) continue
       const { name } = block
       const section = sections.get(name)
-      const options = { ...job.call, overwrite: job.overwrite }
+      const options = optionsOf(restore, name, pass)
       for (let attempt = 1; ; attempt++) {
         try {
-          await section?.import(recordsOf(cursor.records()), options)
+          // No client has written to a closed section, so a retry may replace what the interrupted import has left.
+          const overwrite = options.overwrite || (attempt > 1 && CLOSING_SECTION.test(name))
+          await section?.import(recordsOf(cursor.records()), { ...options, overwrite })
           break
         } catch (error) {
           if (attempt > 1 && !job.overwrite && isQuorateError(error, 'CONFLICT'))
@@ -80,7 +122,14 @@ export async function restoreBackup(
   } finally {
     await cursor.close()
   }
-  return job.progress
+}
+
+function optionsOf(
+  { job, isRepeat: repeats }: Restore,
+  name: string,
+  pass?: number,
+): SectionRestoreOptions {
+  return { ...job.call, overwrite: job.overwrite || (repeats && CLOSING_SECTION.test(name)), pass }
 }
 
 /** The existing data may come from the interrupted attempt or from a client, so only the caller may discard it. */
@@ -133,25 +182,36 @@ function sectionsToImport(
   return sections
 }
 
-async function checkTarget(
-  target: RestoreTarget,
-  sections: ReadonlyMap<string, BackupSection>,
-  contents: BackupContents,
-  job: BackupJob,
-): Promise<Checked> {
+async function checkTarget(restore: Restore): Promise<Checked> {
+  const { target, sections, contents, job } = restore
   const discarded: Discarded[] = []
+  for (const [name, summary] of contents.sections) {
+    const section = sections.get(name)
+    if (section === undefined) continue
+    await section.check(summary, optionsOf(restore, name))
+    const preview = await contents.previews?.get(name)
+    if (preview !== undefined) discarded.push(...preview)
+    else if (restore.isRepeat && CLOSING_SECTION.test(name)) continue
+    else if (job.overwrite && (await mayHaveData(section, summary, job)))
+      discarded.push(unknownDiscards(name))
+  }
+  const keys = (await target.check?.(job.overwrite || restore.isRepeat)) ?? { entries: 0, bytes: 0 }
+  const replaced = restore.isRepeat ? [] : (keys.discarded ?? [])
+  return { ...keys, discarded: [...replaced, ...discarded] }
+}
+
+/** Only this check proves that no acknowledged write is replaced. The earlier one saves a needless closing. */
+async function checkClosed(restore: Restore, pass: number): Promise<void> {
+  const { target, sections, contents, job } = restore
+  await target.settle?.(job.overwrite || restore.isRepeat, pass)
+  for (const [name, summary] of contents.sections)
+    if (name !== 'users') await sections.get(name)?.check(summary, optionsOf(restore, name, pass))
+  await target.prepare?.()
+}
+
+async function withRemedy<T>(job: BackupJob, check: Promise<T>): Promise<T> {
   try {
-    for (const [name, summary] of contents.sections) {
-      const section = sections.get(name)
-      if (section === undefined) continue
-      await section.check(summary, { ...job.call, overwrite: job.overwrite })
-      const preview = await contents.previews?.get(name)
-      if (preview !== undefined) discarded.push(...preview)
-      else if (job.overwrite && (await mayHaveData(section, summary, job)))
-        discarded.push(unknownDiscards(name))
-    }
-    const keys = (await target.check?.()) ?? { entries: 0, bytes: 0 }
-    return { ...keys, discarded: [...(keys.discarded ?? []), ...discarded] }
+    return await check
   } catch (cause) {
     if (job.overwrite || !isQuorateError(cause, 'CONFLICT')) throw cause
     const { message, details } = cause

@@ -7,6 +7,8 @@ import { STATUS, fromJson, response, toJson } from '../protocol/sections.ts'
 import type { SectionRequest } from '../protocol/sections.ts'
 import { isCutSection } from './section-cut.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
+import type { RestoreRegister } from '../hosts/restore-register.ts'
+import { whilePassing } from './closing.ts'
 
 const STREAMS_MAX = 16
 const IDLE_MS = 300_000
@@ -30,6 +32,7 @@ interface Stream {
 export class SectionServer {
   readonly #host: Pick<Host, 'id' | 'clock' | 'limits'>
   readonly #find: (name: string) => BackupSection | undefined
+  readonly #restores: (() => RestoreRegister) | undefined
   readonly #streams = new Map<string, Stream>()
   /** The latest import of each section. */
   readonly #imports = new Map<
@@ -46,7 +49,9 @@ export class SectionServer {
   constructor(
     host: Pick<Host, 'id' | 'clock' | 'limits'>,
     find: (name: string) => BackupSection | undefined,
+    restores?: () => RestoreRegister,
   ) {
+    this.#restores = restores
     this.#host = host
     this.#find = find
     this.#slots = fairPool(STREAMS_MAX, host.clock)
@@ -99,7 +104,7 @@ export class SectionServer {
   }
 
   #open(
-    { section: name, mode, overwrite, timeoutMs, pageBytes, captured }: OpenRequest,
+    { section: name, mode, overwrite, pass, timeoutMs, pageBytes, captured }: OpenRequest,
     slot: PoolShare,
   ): string {
     const { id: host, clock, limits } = this.#host
@@ -113,7 +118,7 @@ export class SectionServer {
     const id = `${clock.wallNow()}-${this.#opened++}`
     const abort = new AbortController()
     const { signal } = abort
-    const options = { signal, timeoutMs, overwrite }
+    const options = { signal, timeoutMs, overwrite, pass }
     const bytesMax = Math.min(pageBytes, PAGE_BYTES, Math.floor(limits.frameBytesMax / 2))
     const next =
       mode === 'export'
@@ -155,7 +160,8 @@ export class SectionServer {
     const previous = this.#imports.get(section.name)
     if (previous !== undefined) this.#close(previous.stream)
     const done = Promise.resolve(previous?.ended).then(async () => {
-      await section.import(records, options)
+      const passing = whilePassing(this.#restores?.(), section, records, options.pass)
+      await section.import(passing, options)
     })
     this.#imports.set(section.name, {
       stream,

@@ -1,5 +1,6 @@
 // The first pass of a restore: verifies the whole backup, and lets the target compare it with the existing data.
-import { defined } from '@quorate/core'
+import { crc32c, defined } from '@quorate/core'
+import { toJson } from '../protocol/sections.ts'
 import type { BackupSource, Discarded } from './api.ts'
 import { BlockCursor } from './block-cursor.ts'
 import { unpacked } from './format.ts'
@@ -91,11 +92,19 @@ export async function verifyBackup(
   }
 }
 
+/** Identifies a backup well enough to recognise the repeat of its restore. */
+export function checksumOf({ header, entries, revision, sections }: BackupContents): number {
+  return crc32c(toJson([header, entries, revision, [...sections]]))
+}
+
 async function previewOf(
   section: BackupSection | undefined,
   cursor: BlockCursor,
-  { call, overwrite }: BackupJob,
+  job: BackupJob,
 ): Promise<readonly Discarded[] | undefined> {
   if (cursor.block?.type !== 'records') return undefined
-  return section?.previewImport?.(recordsOf(cursor.records()), { ...call, overwrite })
+  const isBlind = job.overwrite && job.findsClosed && section?.name !== 'users'
+  const options = { ...job.call, overwrite: job.overwrite && !isBlind }
+  const discarded = await section?.previewImport?.(recordsOf(cursor.records()), options)
+  return isBlind ? undefined : discarded
 }

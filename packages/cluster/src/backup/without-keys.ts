@@ -38,7 +38,8 @@ export async function* backUpCluster(
   const clusterIds = clusterIdsOf(identity.lineage)
   const origin = { cluster: host.cluster, clusterIds, store: name, shards: 0 }
   const record = (): Promise<void> => identity.recordBackup()
-  yield* writeBackup({ origin, sections, required: uncoveredKinds(kinds, sections), record }, job)
+  const required = uncoveredKinds(kinds, sections)
+  yield* writeBackup({ origin, sections, required, restores: identity.restores.ask, record }, job)
 }
 
 /** Writes a backup into a cluster. */
@@ -47,9 +48,12 @@ export async function restoreCluster(
   source: BackupSource,
   options: RestoreOptions,
   identity: HostIdentity,
+  id: string,
 ): Promise<BackupProgress> {
   checkOptionNames('restore', options, RESTORE_OPTIONS)
   const job = new BackupJob(options)
+  const { ask } = identity.restores
+  job.attempt = { ask, id, found: await ask(undefined, job.call) }
   const target = { sections: backupSections(host) }
   const done = await restoreBackup(target, source, await verifyBackup(source, job, target), job)
   return job.recordOrigin(done, clusterIdsOf(identity.lineage), (ids) => identity.recordOrigin(ids))

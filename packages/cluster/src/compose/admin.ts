@@ -5,12 +5,14 @@ import { rejectUnknownOptions } from '@quorate/core/internal'
 import { checkAddress } from '@quorate/runtime/internal'
 import type { ClusterAdmin, JoinOptions, OrderOptions, ReshardOptions } from '../api/admin.ts'
 import type { Verification, VerifyOptions, VerifyResult } from '../api/status.ts'
+import { abandonRestore } from '../backup/closing.ts'
 import { decodeShardMap } from '../map/map-machine.ts'
 import { encodeRequest } from '../protocol/admin.ts'
 import type { AnyRequest, PlacementRequest } from '../protocol/admin.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
 import { RESHARD_SHARDS_MAX, isShardCount } from '../protocol/reshard.ts'
+import type { AskRestores } from '../protocol/restore-state.ts'
 import { isAlgorithmName } from '../protocol/shard-map.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'
@@ -42,8 +44,10 @@ export function operationNames(clock: Clock, random: Random): () => string {
 export class PlacementAdmin implements ClusterAdmin {
   readonly #sender: AdminSender
   readonly #context: PlacementAdminContext
+  readonly #restores: AskRestores
 
-  constructor(context: PlacementAdminContext) {
+  constructor(context: PlacementAdminContext, restores: AskRestores) {
+    this.#restores = restores
     this.#context = context
     this.#sender = new AdminSender(context)
   }
@@ -161,6 +165,10 @@ export class PlacementAdmin implements ClusterAdmin {
       found.push({ name, ...(JSON.parse(decodeUtf8(answer)) as VerifyResult) })
     }
     return found
+  }
+
+  abandonRestore(options: CallOptions = {}): Promise<boolean> {
+    return abandonRestore(this.#restores, options)
   }
 
   async forget(name: string, options: CallOptions = {}): Promise<void> {

@@ -61,8 +61,9 @@ export class HostCluster implements Cluster {
   readonly readiness: ReadinessRule
   /** Its gauges, outage log and probes. */
   readonly operated: OperatedStore
+  /** Returns a name that was never used. */
+  protected readonly newName: () => string
   readonly #parts: HostClusterParts
-  readonly #operation: () => string
   #channel: PeerChannel | undefined
   #stopReason: QuorateError | undefined
 
@@ -77,16 +78,19 @@ export class HostCluster implements Cluster {
     this.operated.register(this)
     this.readiness = this.operated.readiness
     parts.sets.call = (...given) => this.#callShard(...given)
-    this.#operation = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
-    this.admin = new PlacementAdmin({
-      router: store.router,
-      self: { id: host.id, zone: parts.options.zone },
-      operation: this.#operation,
-      mapRoute: () => Promise.resolve(mapRouteOf(managed, mapHosts)),
-      get readMap() {
-        return managed()?.readMap
+    this.newName = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
+    this.admin = new PlacementAdmin(
+      {
+        router: store.router,
+        self: { id: host.id, zone: parts.options.zone },
+        operation: this.newName,
+        mapRoute: () => Promise.resolve(mapRouteOf(managed, mapHosts)),
+        get readMap() {
+          return managed()?.readMap
+        },
       },
-    })
+      parts.identity.restores.ask,
+    )
   }
 
   /** For custom stores, which report to it. */
@@ -157,7 +161,7 @@ export class HostCluster implements Cluster {
     managed()?.reconciler.reconcileSets()
     const started = this.#awaitReconciler.bind(this)
     return new RegisteredKind(
-      { ...this.#parts, channel, operation: this.#operation, started },
+      { ...this.#parts, channel, operation: this.newName, started },
       kind.name,
     )
   }
@@ -194,7 +198,9 @@ export class HostCluster implements Cluster {
       clusterStatus(store, sets, placement, { zones, consensus: identity.consensus }, options),
       omittedGroups(this, Object.keys(placement.hosts), { ...options, timeoutMs }),
     ])
-    return groups.length === 0 ? status : { ...status, omittedGroups: firstGroups(groups) }
+    const restoring = identity.restores.notice
+    const omitted = groups.length > 0 && { omittedGroups: firstGroups(groups) }
+    return { ...status, ...omitted, ...(restoring !== undefined && { restoring }) }
   }
 
   /** Identifies the cluster to remote clients. */

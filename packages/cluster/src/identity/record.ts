@@ -2,6 +2,8 @@
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { HistoryReport, StoredHistory as CheckedHistory } from '@quorate/runtime/internal'
+import type { StoredRestore } from '../hosts/restore-register.ts'
+import { laterMark } from '../protocol/restore-state.ts'
 import { laterBackup } from './last-backup.ts'
 import type { LastBackup } from './last-backup.ts'
 import type { Layout } from './layout.ts'
@@ -31,7 +33,7 @@ export interface KnownDisk {
 export const SOME_DISK = ''
 
 /** The record of one store on one host. */
-export interface HostRecord {
+export interface HostRecord extends StoredRestore {
   readonly state: KvDiskState
   readonly disk: string
   /** The generation of this disk; absent until a joining disk has caught up. */
@@ -95,6 +97,8 @@ export interface Hello {
   readonly hasMapSnapshot?: boolean | undefined
   /** The option that it must be restarted with before the cluster grows, if any. Release 0.8.0 omits it. */
   readonly lacksFlag?: string | undefined
+  /** Whether it obeys the mark of a restore. Release 0.8.0 omits it. */
+  readonly obeysRestores?: true | undefined
   /** Absent up to release 0.2.0. */
   readonly history?: HistoryReport | undefined
 }
@@ -152,6 +156,7 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
     ),
     cluster,
     backup: laterBackup(own.backup, record.backup),
+    restoreMark: laterMark(own.restoreMark, record.restoreMark),
     layout: own.layout ?? record.layout,
     recoveries: own.recoveries ?? record.recoveries,
     recoveredWithout: own.recoveredWithout ?? record.recoveredWithout,

@@ -68,6 +68,11 @@ export class OperatedStore implements MonitoredStore {
       const message = 'not all peers have recorded that this disk replaces an earlier one'
       return { code: 'JOINING', group: `${store.name}-map`, message }
     })
+    // The host stays ready, or a load balancer would cut off the restore and its repeat.
+    this.readiness.add(() => {
+      const message = identity.restores.notice
+      return message === undefined ? undefined : { code: 'RESTORING', group: 'restore', message }
+    })
     this.monitor = HostMonitor.add(store.host, this)
     this.#removeQuotaCheck = addQuotaCheck(store.host.clock, () => sets.quota.exceeded())
   }

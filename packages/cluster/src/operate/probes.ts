@@ -1,7 +1,7 @@
 // The responses to `/livez`, `/readyz` and `/metrics`, for any HTTP server.
 import { QuorateError } from '@quorate/core'
 import type { PrometheusMetrics } from '@quorate/runtime'
-import { hasJoined, isStrictlyReady } from '../sets/readiness.ts'
+import { hasJoined } from '../sets/readiness.ts'
 import type { Obstacle, Readiness } from '../sets/readiness.ts'
 import type { ProbeResponse } from './api.ts'
 import type { OperatedStore } from './operated-store.ts'
@@ -73,7 +73,7 @@ export class Probes {
     const readiness = this.#host.readiness()
     const reasons = showsAddresses ? readiness.reasons : readiness.reasons.map(withoutAddresses)
     this.#hasJoined ||= hasJoined(readiness)
-    const failsStrict = isStrict && !isStrictlyReady(readiness)
+    const failsStrict = isStrict && readiness.reasons.length > 0
     const ready = readiness.ready && !failsStrict && (!needsJoin || this.#hasJoined)
     return json(ready ? 200 : 503, { ready, reasons })
   }

@@ -56,6 +56,7 @@ export const SECTION_CHECKS: RequestChecks<SectionRequest> = {
     section: field.string,
     mode: (value) => ['export', 'preview', 'check', 'import'].includes(value as string),
     overwrite: field.boolean,
+    pass: field.optional(field.whole),
     pageBytes: field.positive,
     timeoutMs: field.positive,
     user: field.any,

@@ -52,6 +52,8 @@ export type SectionRequest =
       readonly timeoutMs: number
       /** Whose share of the limit it takes; set by the host that the client has asked. */
       readonly user?: string | undefined
+      /** See `SectionRestoreOptions.pass`. */
+      readonly pass?: number | undefined
       /** The states that an export reads. */
       readonly captured?: Captured | undefined
     }

@@ -386,6 +386,11 @@ export class RoutedCall<T, Request> implements Expiring {
     this.#remember(error)
     if (this.#spec.isFinal?.(error) === true) return this.#end(this.#refusal(error))
     if (this.#isEnding) return this.#signal?.aborted === true ? this.#onAbort() : this.#timeOut()
+    // A restore may take hours, so the caller learns of it at once. Only a watch waits.
+    if (error.reason === 'restoring' && this.#spec.polls !== true) {
+      this.#distrust(target)
+      return this.#end(this.#refusal(error))
+    }
     switch (error.code) {
       case 'NOT_LEADER':
         route.leader = error.leader === target ? undefined : error.leader

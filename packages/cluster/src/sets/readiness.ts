@@ -22,6 +22,7 @@ export interface Obstacle {
     | 'JOINING'
     | 'NO_QUORUM'
     | 'REMOVED'
+    | 'RESTORING'
     | 'SHUTTING_DOWN'
     | 'STALLED'
   /** The affected group or service; `undefined` if the whole host is affected. */
@@ -36,9 +37,9 @@ export interface Readiness {
   readonly reasons: readonly Obstacle[]
 }
 
-/** Whether a rolling restart may continue with the next host. */
+/** Whether a rolling restart may continue. A restore is no obstacle: the program that waits may be about to repeat it. */
 export function isStrictlyReady({ ready, reasons }: Readiness): boolean {
-  return ready && reasons.length === 0
+  return ready && reasons.every(({ code }) => code === 'RESTORING')
 }
 
 /** Whether a host is ready and has all of its data. A truncated list of reasons does not show that. */

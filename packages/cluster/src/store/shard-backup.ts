@@ -15,9 +15,15 @@ import { SectionServer } from '../backup/section-server.ts'
 import type { WhileServing } from './reshard/shard-handover.ts'
 import { sliced } from './restorable-machine.ts'
 import type { RestorableMachine, RestoreStep } from './restorable-machine.ts'
+import { TAGS, taggedText } from './tags.ts'
 
 /** The body of a request that has the tag `TAGS.backup`. */
-export type ShardBackupRequest = SectionRequest | RestoreStep | { readonly op: 'describe' }
+export type ShardBackupRequest =
+  | SectionRequest
+  | RestoreStep
+  | { readonly op: 'describe' }
+  /** Responds once no command that began before the store was closed can still take effect. */
+  | { readonly op: 'settle'; readonly pass: number }
 
 /**
  * The response to a `describe` request. The description includes the effects of all commands that
@@ -51,6 +57,7 @@ export function shardBackup(
   machine: RestorableMachine,
   program: ProgramReplica,
   checkCopy: (bytes: number) => Promise<void>,
+  checkPass: (pass: number | undefined) => void,
 ): {
   answer(tagged: Uint8Array, timeoutMs: number, whileServing: WhileServing): Promise<Uint8Array>
   close(): void
@@ -80,11 +87,20 @@ export function shardBackup(
     const request = decodeWithData(tagged.subarray(1)) as ShardBackupRequest
     if (isSectionRequest(request)) return server.answer(request)
     if (request.op === 'describe') return whileServing(describe(timeoutMs))
+    if (request.op === 'settle') return settle(request.pass, timeoutMs)
     if (request.op === 'stage') stagedBytes = (request.page === 0 ? 0 : stagedBytes) + tagged.length
     // Check the disk space before proposing the step. Once the entry is committed, the replicas
     // must apply it, and a replica whose disk fills up would stop.
     if (request.op === 'commit') await checkCopy(stagedBytes)
+    checkPass(request.pass)
     return replica.propose(tagged, { timeoutMs })
+  }
+  async function settle(pass: number, timeoutMs: number): Promise<Uint8Array> {
+    checkPass(pass)
+    // The executor refuses this request once its running batch has ended.
+    await program.submit([], { timeoutMs }).catch(() => {})
+    // No comparison uses this mark, so it has no effect but to follow all earlier entries.
+    return replica.propose(taggedText([TAGS.mark], 'restore'), { timeoutMs })
   }
   async function describe(timeoutMs: number): Promise<Uint8Array> {
     await replica.readBarrier('quorum', { timeoutMs })

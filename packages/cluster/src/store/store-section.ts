@@ -62,7 +62,7 @@ export class StoreSection implements CutSection {
 
   async check(
     { manifest }: SectionSummary,
-    { overwrite, ...options }: SectionRestoreOptions,
+    { overwrite, pass, ...options }: SectionRestoreOptions,
   ): Promise<void> {
     const {
       version: format = 0,
@@ -98,7 +98,7 @@ export class StoreSection implements CutSection {
       throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
     if (format !== version) await new CallerSupport(this.#store.cluster).confirm(options)
-    if ((await this.#shardsWithData(target, options)) > 0 && !overwrite)
+    if ((await this.#shardsWithData(target, options, pass)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
     // The manifest's shard sizes apply only if the store is sharded in the same way as the backup.
     // Otherwise the sizes depend on which shard each key goes to, so `previewImport` computes and
@@ -120,17 +120,21 @@ export class StoreSection implements CutSection {
     return discards.list()
   }
 
-  async #shardsWithData(target: Target, options: CallOptions): Promise<number> {
+  /** With the pass of a restore, it first settles the commands in flight. */
+  async #shardsWithData(target: Target, options: CallOptions, pass?: number): Promise<number> {
     const existing = (await this.#store.exists(options)) ? target.shards : 0
     let count = 0
-    for (let shard = 0; shard < existing; shard++)
+    for (let shard = 0; shard < existing; shard++) {
+      if (pass !== undefined)
+        await sendBackupRequest(target, shard, { op: 'settle', pass }, options)
       if ((await describeShard(target, shard, options)).hasData) count++
+    }
     return count
   }
 
   async import(
     section: AsyncIterable<Uint8Array>,
-    { signal, timeoutMs }: SectionRestoreOptions,
+    { signal, timeoutMs, pass }: SectionRestoreOptions,
   ): Promise<void> {
     const { id, clock, limits } = this.#store.cluster.host
     const target = await this.#target({ signal, timeoutMs })
@@ -139,7 +143,7 @@ export class StoreSection implements CutSection {
         id: `${id}/${clock.wallNow()}/${this.#uploads++}`,
         pageBytesMax: Math.floor(limits.commandBytesMax / 2),
         options: { signal, timeoutMs },
-        propose: (step, options) => this.#step(target, shard, step, options),
+        propose: (step, options) => this.#step(target, shard, { ...step, pass }, options),
       })
     const { records, isRepartitioned } = await this.#readLayout(section, target)
     if (isRepartitioned) await importRepartitioned(records, target, open)

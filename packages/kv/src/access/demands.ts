@@ -91,7 +91,10 @@ export const COMMANDS: Readonly<Record<KvCommand['type'], 'session' | 'steps' | 
 
 /** Which administrative requests any user may make, which an admin, and which only hosts. */
 export const ADMINISTRATION: Readonly<
-  Record<AdminRequest['op'], 'user' | 'keys' | 'writer' | 'admin' | 'hosts' | 'change-of-users'>
+  Record<
+    AdminRequest['op'],
+    'user' | 'keys' | 'scope' | 'writer' | 'admin' | 'hosts' | 'change-of-users'
+  >
 > = {
   where: 'user',
   placement: 'user',
@@ -118,6 +121,8 @@ export const ADMINISTRATION: Readonly<
   'raise-revision-once': 'writer',
   'end-sessions': 'admin',
   'restore-check': 'keys',
+  'restore-state': 'scope',
+  'restore-settle': 'writer',
   'restore-origin': 'admin',
   'restore-end': 'user',
   'user-export': 'admin',
@@ -273,6 +278,17 @@ export function demandOfAdmin(request: AdminRequest): Demand {
       const needs: KvNeed[] = []
       while (keys.remaining > 0) needs.push(keyNeed('write', keys.bytes()))
       return { operation: op, needs }
+    }
+    case 'scope': {
+      // A restore closes and opens only what its user may write.
+      const { change } = request as AdminRequest & { op: 'restore-state' }
+      if (change === undefined) return { operation: op, needs: [] }
+      const needs = [change.from.restore, change.to.restore].flatMap((scope) => {
+        if (scope?.sections.join() !== 'keys') return scope ? ALL : []
+        return prefixNeed('write', rawKeyBytes(scope.prefix ?? ''))
+      })
+      const subject = change.to.restore?.stage ?? 'open'
+      return { operation: op, needs: needs.length > 0 ? needs : ALL, isNoted: true, subject }
     }
     case 'writer':
       return { operation: op, needs: [], ofWriters: true, isNoted: true }

@@ -11,7 +11,7 @@ import { ByteWriter } from '@quorate/core'
 import type { Router } from '../routing/router.ts'
 import { readEntries, writeEntry } from './captures.ts'
 import type { BackupEntry } from './captures.ts'
-import { askHosts, clusterSections } from './cluster-sections.ts'
+import { askHosts, askRestores, clusterSections } from './cluster-sections.ts'
 import { KeysCut } from './cut.ts'
 import { ServiceKeys, marksBlobStore } from './service-keys.ts'
 import { shardStates } from './shard-states.ts'
@@ -52,8 +52,9 @@ export interface KvBackups {
    * The call first verifies the backup, and checks that the cluster can take all of it. Versions
    * continue above those of the original cluster.
    *
-   * Retry a failed restore with `overwrite`. After an admin's retry, no batch of the failed attempt
-   * can arrive late. Use `dryRun` or `confirm` to see what `overwrite` discards.
+   * Until all data is written, other calls for that data fail with `UNAVAILABLE`. After an
+   * interruption, the data stays closed until this call is repeated, or `admin.abandonRestore` is
+   * called. Use `dryRun` or `confirm` to see what `overwrite` discards.
    *
    * @example
    * ```ts
@@ -68,7 +69,7 @@ export interface KvBackups {
    * @param source Opens the backup from its beginning, each time it is called.
    * @throws `STORAGE_CORRUPT` if the backup is damaged or incomplete.
    * @throws `STORAGE_VERSION_MISMATCH` if this release cannot read the format of the backup.
-   * @throws `CONFLICT` if the cluster has data and `overwrite` is not set.
+   * @throws `CONFLICT` if the cluster has data and `overwrite` is not set, or another restore is unfinished.
    * @throws `NOT_SUPPORTED` if the cluster lacks a service whose data is in the backup.
    * @throws The errors of `put`.
    */
@@ -122,6 +123,7 @@ export async function* backUp(
     sections,
     required: uncoveredKinds(cluster?.kinds ?? [], sections),
     keys: Object.assign(keys, { write }),
+    restores: found && askRestores(router),
     record: () => askHosts(router, { op: 'backup-end' }, job.call),
   }
   yield* writeBackup(plan, job)

@@ -1,7 +1,12 @@
 // Finds the sections of a cluster through the store's router, so embedded stores and remote clients share one path.
 import type { BackupSection } from '@quorate/cluster'
 import { fromJson, remoteSection } from '@quorate/cluster/internal'
-import type { AdminCallOptions, CutSection } from '@quorate/cluster/internal'
+import type {
+  AdminCallOptions,
+  AskRestores,
+  CutSection,
+  RestoreState,
+} from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -27,6 +32,22 @@ export function askHosts(
 ): Promise<Uint8Array> {
   const route = { shard: -1, epoch: 0, leader: undefined, members }
   return router.admin(route, encodeAdmin(request), options, `the ${request.op} request`)
+}
+
+/** Reads and changes the restore state through any host. */
+export function askRestores(router: Router): AskRestores {
+  return async (change, options) => {
+    try {
+      const reply = await askHosts(router, { op: 'restore-state', change }, options)
+      return fromJson(reply) as RestoreState
+    } catch (cause) {
+      if (!isQuorateError(cause, 'MALFORMED')) throw cause
+      // A host of release 0.8.0 keeps a restore from beginning.
+      if (change === undefined) return { version: 0 }
+      const message = 'a restore closes the store, which release 0.8.0 cannot do: upgrade all hosts'
+      throw new QuorateError('NOT_SUPPORTED', message, { cause })
+    }
+  }
 }
 
 /** Asks all hosts for their sections. Resolves with `undefined` for a release before 0.2.0 or another database. */

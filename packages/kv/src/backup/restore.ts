@@ -3,11 +3,12 @@ import type { BackupProgress, BackupSource, RestoreOptions } from '@quorate/clus
 import { BackupJob, restoreBackup, verifyBackup } from '@quorate/cluster/internal'
 import type { BackupContents } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import { rawKey } from '../key.ts'
 import { WRITES_BLOB_METADATA } from '../routing/blob-metadata.ts'
+import { RESTORE_PASS } from '../routing/call-types.ts'
 import type { Router } from '../routing/router.ts'
 import { added } from './backup.ts'
-import { askHosts, clusterSections } from './cluster-sections.ts'
+import { askHosts, askRestores, clusterSections } from './cluster-sections.ts'
 import type { ClusterSections } from './cluster-sections.ts'
 import { fenceShards } from './fence-shards.ts'
 import { selectedEntries } from './inspect.ts'
@@ -33,6 +34,11 @@ export async function restoreInto(
   const { router, commandBytesMax } = context
   const job = new BackupJob(options)
   const cluster = await clusterSections(router, commandBytesMax, job.call)
+  // Another database, such as etcd, cannot be closed.
+  if (cluster !== undefined) {
+    const ask = askRestores(router)
+    job.attempt = { ask, id: context.newName(), found: await ask(undefined, job.call) }
+  }
   const sections = [
     ...(cluster?.isManaged === true ? [usersSection(router, job, commandBytesMax)] : []),
     ...(cluster?.sections ?? []),
@@ -46,21 +52,23 @@ export async function restoreInto(
   if (contents.header.sections === undefined) {
     job.warn('the backup has no users, topics or blob contents: an earlier release took it')
   }
-  const check = (): ReturnType<KeysPreview['check']> => {
+  const keyScope = { prefix: job.prefix && rawKey(job.prefix), except: serviceKeys.prefixes }
+  const check = (overwrite: boolean): ReturnType<KeysPreview['check']> => {
     if (cluster !== undefined) checkHosts(cluster, contents, job)
-    return keys.check(contents.whole)
+    return keys.check(contents.whole, overwrite)
+  }
+  const settle = async (overwrite: boolean, pass: number): Promise<void> => {
+    if (job.includes('keys')) await fenceShards(router, { op: 'restore-settle', pass }, job.call)
+    if (!overwrite) await keys.checkEmpty(pass)
   }
   const prepare = async (): Promise<void> => {
     if (job.includes('versions'))
       await continueVersions(router, contents.revision, job, cluster !== undefined)
-    // Ending sessions fails other clients' writes in flight, which filling an empty prefix must not do.
-    if (job.includes('keys') && (job.overwrite || job.prefix === undefined))
-      await refuseLateBatches(router, job.call)
   }
-  const importKeys = (pages: AsyncIterable<Uint8Array>): Promise<void> =>
-    writeKeys(context, pages, serviceKeys, job)
+  const importKeys = (pages: AsyncIterable<Uint8Array>, pass: number | undefined): Promise<void> =>
+    writeKeys(context, pages, serviceKeys, job, pass)
   try {
-    const target = { sections, check, prepare, importKeys }
+    const target = { sections, keyScope, check, settle, prepare, importKeys }
     const done = await restoreBackup(target, source, contents, job)
     return await recordOrigin(router, cluster, job, done)
   } finally {
@@ -113,27 +121,15 @@ async function continueVersions(
   }
 }
 
-/** Ends the sessions that earlier batches were sent in, if the target and the user's permissions allow it. */
-async function refuseLateBatches(router: Router, options: CallOptions): Promise<void> {
-  try {
-    await fenceShards(router, { op: 'end-sessions' }, options)
-  } catch (error) {
-    if (
-      !isQuorateError(error) ||
-      !['NOT_SUPPORTED', 'MALFORMED', 'UNAUTHORIZED'].includes(error.code)
-    )
-      throw error
-  }
-}
-
 async function writeKeys(
-  { store, router, commandBytesMax }: RestoreContext,
+  { store, commandBytesMax }: RestoreContext,
   pages: AsyncIterable<Uint8Array>,
   serviceKeys: ServiceKeys,
   job: BackupJob,
+  pass: number | undefined,
 ): Promise<void> {
   const bytesMax = Math.min(BATCH_BYTES, commandBytesMax / 2)
-  const call = { ...job.call, [WRITES_BLOB_METADATA]: true }
+  const call = { ...job.call, [WRITES_BLOB_METADATA]: true, [RESTORE_PASS]: pass }
   const writes = new Writes(store, call, bytesMax, (entries) =>
     job.report(added(job.progress, entries)),
   )
@@ -148,9 +144,6 @@ async function writeKeys(
     await writes.end()
   } catch (error) {
     await writes.settled()
-    // If this fails too, the next restore does it.
-    if (writes.isUndecided)
-      await refuseLateBatches(router, { timeoutMs: END_TIMEOUT_MS }).catch(() => {})
     throw writes.reported(error)
   }
   if (skipped > 0)

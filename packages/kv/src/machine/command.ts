@@ -158,7 +158,7 @@ export type KvCommand = CommandHeader &
         readonly type: 'fence'
         readonly next: number
         /** Raises the revision to at least this, or is `END_SESSIONS`. Recovery and restore write it. */
-        readonly revisionMin?: number
+        readonly revisionMin?: number | undefined
         /** Replaces the range and ends its transfers. Only an offline recovery writes it, with `revisionMin`. */
         readonly assigned?: { readonly range: KeyRange | undefined }
       }

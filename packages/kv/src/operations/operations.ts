@@ -588,7 +588,11 @@ export class Operations<In, Out> implements KvBackups {
     const checkSize = (key: Uint8Array, value: Uint8Array): void =>
       store.#checkSize(plain([store.#op({ type: 'put', key, value })]))
     return this.#calls.run(() =>
-      restoreInto({ store, router, commandBytesMax, checkSize }, source, options),
+      restoreInto(
+        { store, router, commandBytesMax, checkSize, newName: () => this.#context.newName() },
+        source,
+        options,
+      ),
     )
   }
 

@@ -1,6 +1,6 @@
 // The requests of backup and restore that concern the whole cluster rather than the keys of one shard.
 import type { BackupSection } from '@quorate/cluster'
-import type { SectionRequest } from '@quorate/cluster/internal'
+import type { RestoreChange, SectionRequest } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, ShardId } from '@quorate/core'
 import type { RangeJson } from '../machine/key-range.ts'
 
@@ -15,6 +15,8 @@ export type BackupRequest =
   | { readonly op: 'restore-check'; readonly data: Uint8Array }
   /** Records the cluster IDs of a backup that has been restored. */
   | { readonly op: 'restore-origin'; readonly ids: readonly string[] }
+  /** Responds with the restore state of the cluster, after any change. */
+  | { readonly op: 'restore-state'; readonly change?: RestoreChange | undefined }
   /** Ends the permissions that a connection kept while it restored users. */
   | { readonly op: 'restore-end' }
 
@@ -25,7 +27,9 @@ export type FenceOrder =
    * who are not admins may do it only once in the life of a shard.
    */
   | { readonly op: 'raise-revision' | 'raise-revision-once'; readonly above: number }
-  /** Makes the shard refuse all writes that are still in flight. */
+  /** Responds once no write that was admitted before the closing can still take effect. */
+  | { readonly op: 'restore-settle'; readonly pass: number }
+  /** Makes the shard refuse all writes that are still in flight. Only clients of release 0.8.0 send it. */
   | { readonly op: 'end-sessions' }
 
 /** A {@link FenceOrder} for one shard. */

@@ -4,6 +4,7 @@ import {
   SECTION_CHECKS,
   field,
   isRangeJson,
+  isRestoreChange,
   passesChecks,
 } from '@quorate/cluster/internal'
 import type { RequestChecks } from '@quorate/cluster/internal'
@@ -37,6 +38,7 @@ const BACKUP_CHECKS: RequestChecks<BackupRequest> = {
   'restore-origin': {
     ids: (ids) => Array.isArray(ids) && ids.length <= CLUSTER_IDS_MAX && ids.every(field.string),
   },
+  'restore-state': { change: field.optional(isRestoreChange) },
   'restore-end': {},
   ...SECTION_CHECKS,
 }
@@ -59,6 +61,7 @@ const USER_CHECKS: RequestChecks<UserRequest> = {
 const STORE_CHECKS: RequestChecks<StoreRequest> = {
   asked: { shard: field.whole },
   fence: { shard: field.whole, epoch: field.whole },
+  'restore-settle': { shard: field.whole, pass: field.whole },
   'end-sessions': { shard: field.whole },
   'raise-revision': { shard: field.whole, above: field.whole },
   'raise-revision-once': { shard: field.whole, above: field.whole },

@@ -43,6 +43,8 @@ export async function answerBackup(
     case 'restore-origin':
       await store.recordOrigin?.(request.ids)
       return encodeAnswerJson(true)
+    case 'restore-state':
+      return encodeAnswerJson(await store.restores.ask(request.change, { timeoutMs }))
     case 'restore-check':
     case 'restore-end':
       return encodeAnswerJson(true)
@@ -54,8 +56,10 @@ export async function answerBackup(
 function serverOf(store: Store): SectionServer {
   const known = servers.get(store)
   if (known !== undefined) return known
-  const server = new SectionServer(store.host, (name) =>
-    sectionsOf(store).find((one) => one.name === name),
+  const server = new SectionServer(
+    store.host,
+    (name) => sectionsOf(store).find((one) => one.name === name),
+    () => store.restores,
   )
   servers.set(store, server)
   store.onClose(() => server.close())
@@ -116,7 +120,7 @@ async function clusterInventory(store: Store, timeoutMs: number): Promise<Invent
   }
 }
 
-/** Raises the revision of a shard that this host leads, or ends its sessions. */
+/** Raises the revision of a shard that this host leads, ends its sessions, or settles its writes. */
 export async function fenceShard(
   store: Store,
   served: ShardReplica,
@@ -124,7 +128,11 @@ export async function fenceShard(
   timeoutMs: number,
 ): Promise<Fenced> {
   const { shard, op } = request
-  const refusal = await store.features.refusal('revision-floor', store.hosts, timeoutMs)
+  if (request.op === 'restore-settle') store.restores.check('keys', request.pass)
+  const refusal =
+    op === 'restore-settle'
+      ? undefined
+      : await store.features.refusal('revision-floor', store.hosts, timeoutMs)
   // A restore can do without the end of sessions, so it must not wait for a host that is down.
   if (refusal !== undefined)
     throw op === 'end-sessions' ? new QuorateError('NOT_SUPPORTED', refusal.message) : refusal
@@ -132,12 +140,16 @@ export async function fenceShard(
   await replica.readBarrier('quorum', { timeoutMs })
   const revisionMin = await revisionMinOf(served, request)
   const command = encodeCommand({ type: 'fence', shard, epoch: 0, timeMs: 0, next: 0, revisionMin })
-  const result = decodeResult(await replica.propose(command, { timeoutMs }))
+  const result = decodeResult(await served.proposeTimed(command, { timeoutMs }))
   if (!result.ok) throw new QuorateError(result.code, result.message)
   return { range: machine.range && rangeJson(machine.range) }
 }
 
-async function revisionMinOf(served: ShardReplica, request: FenceRequest): Promise<number> {
+async function revisionMinOf(
+  served: ShardReplica,
+  request: FenceRequest,
+): Promise<number | undefined> {
+  if (request.op === 'restore-settle') return undefined
   if (request.op === 'end-sessions') return END_SESSIONS
   const { revision } = served.machine
   const isAdmin = request.op === 'raise-revision'

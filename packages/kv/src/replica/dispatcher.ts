@@ -58,6 +58,8 @@ export class Dispatcher {
           timeoutMs,
           timed,
           request.isBatched,
+          undefined,
+          request.pass,
         )
       }
       case 'query': {

@@ -135,9 +135,10 @@ export class ShardReplica {
     respond: Respond,
     isBatched = false,
     nowMs?: number,
+    pass?: number,
   ): void {
     this.#stats.count('command', payload)
-    const call = { epoch, timeoutMs, respond, isBatched }
+    const call = { epoch, timeoutMs, respond, isBatched, pass }
     // During a split or merge, writes wait while the copy is behind, so that it can catch up.
     if (this.feed.isBehind && !isTransferStep(payload))
       this.feed.delay(() => this.#commands.submitDelayed(payload, call))

@@ -32,6 +32,8 @@ export interface StoreReportsContext {
   readonly administration: Administration
   readonly time: ClusterTime
   readonly onDisk: boolean
+  /** See `KvStatus.restoring`. */
+  restoring(): string | undefined
 }
 
 /** The reports of one host. */
@@ -107,8 +109,10 @@ export class StoreReports {
     const facts = { reports: byHost, shards: own.shards, services: others?.services }
     const leaderZone = this.#context.administration.leaderZone?.(byHost)
     const consensus = this.#context.administration.consensus?.(byHost)
+    const restoring = this.#context.restoring()
     const keys = {
       ...own,
+      ...(restoring !== undefined && { restoring }),
       ...(consensus && { consensus }),
       ...(leaderZone && { leaderZone }),
       ...(placement && placementStatus(placement, facts)),

@@ -1,4 +1,5 @@
 // Serves the watch streams of a store on one host, with the permissions and the fair share of each stream's user.
+import type { RestoreRegister } from '@quorate/cluster/internal'
 import { StreamServer } from '@quorate/cluster/internal'
 import type { StreamSender } from '@quorate/cluster/internal'
 import { QuorateError, fairPool } from '@quorate/core'
@@ -12,12 +13,14 @@ import type { KvRequest, Respond } from '../protocol/wire.ts'
 import type { RouteTable } from '../routing/routes.ts'
 import { WatchStream } from '../watch/host/watch-stream.ts'
 import type { ShardReplica } from './shard-replica.ts'
+import { closureOf } from './closed-keys.ts'
 
 /** The limit on the subscriptions of all streams. */
 const HOST_BYTES_MAX = 134_217_728
 
 /** The store whose watches are served. */
 export interface WatchedStore {
+  readonly restores?: RestoreRegister
   readonly host: Pick<Host, 'id' | 'clock' | 'random'>
   readonly access: Access
   readonly routes: Pick<RouteTable, 'version'>
@@ -56,8 +59,11 @@ export class WatchStreams {
           share: this.memory.open(caller?.user, () => stream.close()),
           responseBytesMax: store.commandBytesMax,
           replicaOf: (shard) => store.replica(shard)?.subscriptions,
-          mayRead: (prefix) =>
-            !access.isOn || access.check(caller, demandOfWatch(rawKeyBytes(prefix))) === undefined,
+          mayRead: (raw) => {
+            const prefix = rawKeyBytes(raw)
+            if (closureOf(store.restores, { kind: 'watch', prefix }) !== undefined) return false
+            return !access.isOn || access.check(caller, demandOfWatch(prefix)) === undefined
+          },
           usersVersion: () => access.version,
         }),
     })

@@ -29,6 +29,8 @@ export class SessionWrite implements CallSpec<Done> {
   readonly what: string
   sent: SentTransaction
   mayHaveRun = false
+  /** Set if the write belongs to a restore. */
+  pass: number | undefined
   readonly stays: (() => boolean) | undefined
   readonly needsKeys: boolean
   readonly #context: WriteContext
@@ -98,6 +100,7 @@ export class SessionWrite implements CallSpec<Done> {
     return {
       kind: 'command',
       timeoutMs,
+      pass: this.pass,
       payload: this.sent.encode({ shard, epoch, timeMs: 0 }, step),
     }
   }

@@ -4,9 +4,10 @@ import type { CallOptions, QuorateError, ShardId } from '@quorate/core'
 import { CallTable } from '@quorate/core/internal'
 import type { NumberedCall } from '@quorate/core/internal'
 import { kvLimits } from '../limits.ts'
+import type { WithPass } from './call-types.ts'
 
 /** Options of a write in a session. */
-export interface SessionCallOptions extends CallOptions {
+export interface SessionCallOptions extends CallOptions, WithPass {
   /** Sessions of the caller, whose floors other calls cannot hold back; the router adds missing ones. */
   readonly sessions?: Map<ShardId, ShardSession> | undefined
 }

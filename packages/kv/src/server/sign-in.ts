@@ -21,6 +21,7 @@ const RESTORE_OPERATIONS = new Set([
   'section-step',
   'section-close',
   'end-sessions',
+  'restore-state',
   'restore-origin',
   'restore-end',
 ])

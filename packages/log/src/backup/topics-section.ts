@@ -20,6 +20,11 @@ import type { BackupRecord, Manifest } from './format.ts'
 import { FORMAT_VERSION } from './format.ts'
 import { TopicsPreview } from './preview-topics.ts'
 
+/** The name of the section of the log with this name. */
+export function sectionOf(log: string): string {
+  return log === 'log' ? 'topics' : `topics/${log}`
+}
+
 export class TopicsSection implements BackupSection {
   readonly name: string
   readonly covers: string
@@ -28,7 +33,7 @@ export class TopicsSection implements BackupSection {
   readonly #calls: LogCalls
 
   constructor(context: HostContext, placement: Placement, calls: LogCalls) {
-    this.name = context.name === 'log' ? 'topics' : `topics/${context.name}`
+    this.name = sectionOf(context.name)
     this.covers = kindOf(context.name)
     this.#context = context
     this.#placement = placement

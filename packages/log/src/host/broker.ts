@@ -1,4 +1,5 @@
 // Answers one attempt of a client: from the list of topics, or at the leader of a partition. Clients do the retries.
+import { checkNotRestoring } from '@quorate/cluster'
 import type { Lineage } from '@quorate/cluster/internal'
 import type { NodeId, Random } from '@quorate/core'
 import { isId, isQuorateError, QuorateError } from '@quorate/core'
@@ -23,6 +24,7 @@ import type {
 import { ATTEMPT_MS, keyOf, POLL_MS, readRequest } from '../wire/requests.ts'
 import type { Authorize } from './actions.ts'
 import { OPERATIONS } from './actions.ts'
+import { sectionOf } from '../backup/topics-section.ts'
 
 const ENDPOINT_VALID_MS = 5_000
 const ENDPOINTS_WAIT_MS = 1_000
@@ -77,6 +79,7 @@ export class Broker {
       if (head.op === 'deleteTopic') return pack({})
       throw missingTopic()
     }
+    this.#checkOpen(head)
     if (!('partition' in head)) return this.#answerFromList(head)
     const { host, name, peers } = this.context
     const hosts = await this.#hostsFor(head, topicName)
@@ -101,6 +104,13 @@ export class Broker {
       this.#placement.find(head)?.wake()
       throw error
     }
+  }
+
+  /** While a restore has closed the topics, it alone uses them. Clients may still connect. */
+  #checkOpen({ op }: Request): void {
+    const { host, name } = this.context
+    if (OPERATIONS[op] === undefined || op === 'endpoint' || op === 'hosts') return
+    checkNotRestoring(host, sectionOf(name))
   }
 
   async #topic(id: number): Promise<Topic | undefined> {
@@ -201,6 +211,7 @@ export class Broker {
     body: Uint8Array,
     user: string | undefined,
   ): Promise<Uint8Array> {
+    this.#checkOpen(request)
     const partition = this.#placement.find(request)
     if (partition?.replica.status !== 'open') {
       const cause = this.#placement.failureOf(request) ?? partition?.machine.error

@@ -39,6 +39,8 @@ export type RecordRequest =
       readonly op: 'plan' | 'write'
       readonly documents: readonly RecordDocument[]
       readonly overwrite: boolean
+      /** Set if the write belongs to a restore, which has closed the records. */
+      readonly pass?: number | undefined
     }
   /** Fails with `NO_SPACE` unless the quota allows each shard `n` to grow by `growths[n]` bytes. */
   | { readonly op: 'fit'; readonly growths: readonly number[] }

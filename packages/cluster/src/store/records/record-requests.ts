@@ -3,9 +3,13 @@
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import { isInteger } from '@quorate/core/internal'
 import { KEY_BYTES_MAX, checkedDocument, isCallKey } from '@quorate/runtime/internal'
+import { isRestoreChange } from '../../protocol/restore-state.ts'
+import type { RestoreChange, RestoreScope } from '../../protocol/restore-state.ts'
 import { checkSize } from '../remote/protocol.ts'
 import { RECORD_REQUEST_BYTES_MAX, RECORD_WRITES_MAX } from './protocol.ts'
 import type { RecordRequest } from './protocol.ts'
+
+const RESTORES_BYTES_MAX = 65_536
 
 /** An operator's direct access to the records of a custom store, as passed to `allowRecords`. */
 export interface StoreRecordAction {
@@ -21,8 +25,14 @@ export interface StoreRecordAction {
    * selects its keys by `prefix`.
    */
   readonly keys: readonly string[]
-  /** The key prefix of an export; empty if the export reads the whole store. */
+  /** The key prefix of an export, or of the records that a restore closes; empty for the whole store. */
   readonly prefix?: string | undefined
+}
+
+/** Reads or changes the restore state of the cluster, for a restore of records. */
+interface RestoresRequest {
+  readonly op: 'restores'
+  readonly change: RestoreChange | undefined
 }
 
 /**
@@ -31,8 +41,8 @@ export interface StoreRecordAction {
  */
 export function parseRecordRequest(bytes: Uint8Array): RecordRequest {
   checkSize(bytes.length, RECORD_REQUEST_BYTES_MAX)
-  const { op, key, shard, prefix, after, forEdit, documents, overwrite, growths, routing } =
-    parse(bytes)
+  const fields = parse(bytes)
+  const { op, key, shard, prefix, after, forEdit, documents, overwrite, growths, routing } = fields
   if (op === 'get') return { op, key: checkedKey(key) }
   if (op === 'scan' && isInteger(shard, 0)) {
     const from = after === undefined ? undefined : checkedKey(after)
@@ -54,7 +64,34 @@ export function parseRecordRequest(bytes: Uint8Array): RecordRequest {
   const checked = documents.map(checkedDocument)
   if (new Set(checked.map((document) => document.key)).size < checked.length)
     throw invalid('the records of a request must have distinct keys')
-  return { op, documents: checked, overwrite: overwrite === true }
+  const pass = isInteger(fields['pass'], 0) ? fields['pass'] : undefined
+  return { op, documents: checked, overwrite: overwrite === true, pass }
+}
+
+/** Like {@link parseRecordRequest}, but also accepts the requests by which a restore closes records. */
+export function parseRecordOrRestore(bytes: Uint8Array): RecordRequest | RestoresRequest {
+  // Only a short request is parsed twice.
+  const { op, change } = bytes.length > RESTORES_BYTES_MAX ? {} : parse(bytes)
+  const isValid = op === 'restores' && (change === undefined || isRestoreChange(change))
+  return isValid ? { op, change } : parseRecordRequest(bytes)
+}
+
+/** Closing records, or opening them, counts as a write to each of their stores. */
+export function restoreActionsOf(store: string, { change }: RestoresRequest): StoreRecordAction[] {
+  if (change === undefined) return [{ operation: 'read-records', store, keys: [] }]
+  const scopes = [change.from.restore, change.to.restore].flatMap((scope) => scope ?? [])
+  const isOfStores = ({ sections }: RestoreScope): boolean =>
+    sections.length > 0 && sections.every((name) => name.startsWith('store-'))
+  if (scopes.length === 0 || !scopes.every(isOfStores))
+    throw invalid('a restore of other data than records is unfinished: repeat or abandon it first')
+  return scopes.flatMap(({ sections, prefix }) =>
+    sections.map((name) => ({
+      operation: 'write-records',
+      store: name.slice('store-'.length),
+      keys: [],
+      prefix,
+    })),
+  )
 }
 
 export function recordActionOf(store: string, request: RecordRequest): StoreRecordAction {

@@ -3,6 +3,7 @@ import { isQuorateError } from '@quorate/core'
 import type { RemoteHosts } from '../remote/remote-hosts.ts'
 import { recordsNotSupported } from './protocol.ts'
 import type { RecordAdmin } from './protocol.ts'
+import type { AskRestores } from '../../protocol/restore-state.ts'
 
 export function remoteRecords(hosts: RemoteHosts): RecordAdmin {
   const routing = hosts.layouts()?.version
@@ -18,4 +19,9 @@ export function remoteRecords(hosts: RemoteHosts): RecordAdmin {
       .catch((error: unknown) => {
         throw isQuorateError(error, 'MALFORMED') ? recordsNotSupported() : error
       })
+}
+
+/** Reads and changes the cluster's restore state through the connection of a store. */
+export function remoteRestores(hosts: RemoteHosts): AskRestores {
+  return (change, options) => hosts.callJson('read-records', { op: 'restores', change }, options)
 }

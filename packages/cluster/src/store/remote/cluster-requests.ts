@@ -30,6 +30,7 @@ export interface ClusterAction {
     | 'setConsensus'
     | 'reshard'
     | 'forget'
+    | 'abandonRestore'
   /**
    * Whether the request changes nothing. This is true only for `status` and `placement`. `verify`
    * is not read-only, because it writes to every shard's log even if its `restore` option is false.
@@ -94,6 +95,7 @@ const OPERATIONS: Readonly<Record<ClusterAction['operation'], Run>> = {
   setConsensus: ({ admin }, { name }, options) => admin.setConsensus(name as string, options),
   reshard: ({ admin }, { count, name, force }, options) =>
     admin.reshard(count as number, { ...options, store: name, force }),
+  abandonRestore: ({ admin }, _, options) => admin.abandonRestore(options),
   forget: ({ admin }, { name }, options) => admin.forget(name as string, options),
 }
 

@@ -50,6 +50,7 @@ export async function connectCluster(
     reshard: (count, within) =>
       change({ operation: 'reshard', count, name: within?.store, force: within?.force }, within),
     forget: (name, within) => change({ operation: 'forget', name }, within),
+    abandonRestore: (within) => ask({ operation: 'abandonRestore' }, within),
     async verify({ restore = true, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = {}) {
       // The host applies `timeoutMs` separately to reading the shard map and to verifying each
       // store, so the request's own timeout must be the sum of those timeouts.

@@ -46,6 +46,7 @@ export async function answerForGroup(
       return encodeAnswerJson(view)
     }
     case 'end-sessions':
+    case 'restore-settle':
     case 'raise-revision-once':
     case 'raise-revision':
       return encodeAnswerJson(await fenceShard(store, served, request, timeoutMs))

@@ -11,6 +11,7 @@ import {
 import { isLockedResult } from '../../machine/result.ts'
 import type { Respond } from '../../protocol/wire.ts'
 import type { AppliedWaits } from '../applied-waits.ts'
+import { closureOf } from '../closed-keys.ts'
 import type { PendingCommands } from '../pending-commands.ts'
 import type { ProposalBatcher } from '../proposal-batcher.ts'
 import { lockedError } from '../transaction-gate.ts'
@@ -31,6 +32,8 @@ export interface CommandCall {
   readonly respond: Respond
   /** Whether other commands wait for its response. It is then refused instead of queued for a lock. */
   readonly isBatched: boolean
+  /** Set if the command belongs to a restore. */
+  readonly pass?: number | undefined
 }
 
 /** What commands depend on. */
@@ -157,8 +160,10 @@ export class ShardCommands {
 
   #propose(payload: Uint8Array, timeMs: number, call: CommandCall): void {
     const { timeoutMs, respond } = call
-    const { quota } = this.#context
-    const refusal = quota?.refusal(payload, this.#context)
+    const { quota, restores } = this.#context
+    const refusal =
+      closureOf(restores, { kind: 'command', payload }, call.pass) ??
+      quota?.refusal(payload, this.#context)
     if (refusal !== undefined) return this.#replies.refuse(respond, refusal)
     quota?.reserve(payload.length)
     const { ttls, isBatchable } = outlineOf(payload)

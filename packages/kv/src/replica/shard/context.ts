@@ -1,5 +1,5 @@
 // The dependencies that all request handlers of one replica share.
-import type { ClusterTime } from '@quorate/cluster/internal'
+import type { ClusterTime, RestoreRegister } from '@quorate/cluster/internal'
 import type { Clock, NodeId, QuorateError, Replica } from '@quorate/core'
 import type { ReplicaMachine } from '../../machine/shard-machine.ts'
 import type { KvReply, KvRequest } from '../../protocol/wire.ts'
@@ -21,6 +21,8 @@ export interface ShardReplicaContext {
   readonly commandBytesMax?: number | undefined
   /** Admits commands that add data. Default: all are admitted. */
   readonly quota?: Quota | undefined
+  /** Says which keys a restore has closed. Default: none. */
+  readonly restores?: RestoreRegister | undefined
   /** Whether to sample requested keys. */
   readonly sampled: boolean
   /** The shard map version for responses. */

@@ -8,9 +8,10 @@ import {
   timedQuery,
 } from '../../machine/query.ts'
 import type { DirectGet, GetAnswer } from '../../machine/query.ts'
-import { CONFIRMED, isUnconfirmed } from '../../protocol/wire.ts'
+import { CONFIRMED, isForAnyReplica, isUnconfirmed } from '../../protocol/wire.ts'
 import type { KvRequest, Respond } from '../../protocol/wire.ts'
 import type { AppliedWaits } from '../applied-waits.ts'
+import { closureOf } from '../closed-keys.ts'
 import type { PendingCommands } from '../pending-commands.ts'
 import type { Stall } from '../stall.ts'
 import { lockedError } from '../transaction-gate.ts'
@@ -26,6 +27,8 @@ const READ_WAIT_MS = 5_000
 const READS_MAX = 8_192
 /** The longest wait of a read for the removal of expired keys. */
 const EXPIRY_WAIT_MS = 1_000
+/** A log time this long after the end of a restore proves that a replica has applied all of the restore. */
+const PAST_RESTORE_MS = 60_000
 /** Error codes that a leader itself returns for a barrier. */
 const DECIDED: ReadonlySet<string> = new Set(['EPOCH_MISMATCH', 'LIMIT_EXCEEDED'])
 
@@ -63,6 +66,8 @@ export class ShardReads {
   readonly #replies: Replies
   /** The number of reads that wait for this replica to catch up. */
   #readsWaiting = 0
+  /** The version of the restore state at which this replica last caught up with its leader. */
+  #restoreVersion = 0
 
   constructor(context: ShardReadsContext) {
     this.#context = context
@@ -141,6 +146,9 @@ export class ShardReads {
         if (revisionOfAnswer(body) !== this.#context.machine.revision) {
           return this.#read(request, 'local', isFresh, respond)
         }
+        const closure = closureOf(this.#context.restores, request, request.pass)
+        if (closure !== undefined) return this.#replies.refuse(respond, closure)
+        if (this.#mayBeHalfRestored(request)) return this.#readAfterRestore(request, respond)
         if (this.#waitsForLock(request, isFresh, respond)) return
         if (this.#context.expiry.nextMs === Number.POSITIVE_INFINITY)
           return this.#replies.ok(respond, body)
@@ -163,6 +171,24 @@ export class ShardReads {
     )
   }
 
+  /** Whether a read that may be stale could see a state from the middle of a restore that has ended since. */
+  #mayBeHalfRestored({ level }: Pick<Query, 'level'>): boolean {
+    const mark = this.#context.restores?.mark
+    if (mark === undefined || mark.state.version === this.#restoreVersion) return false
+    return isForAnyReplica(level) && this.#context.machine.timeMs <= mark.atMs + PAST_RESTORE_MS
+  }
+
+  #readAfterRestore(request: Query, respond: Respond): void {
+    const version = this.#context.restores?.mark?.state.version ?? 0
+    this.#context.replica.readBarrier('quorum', { timeoutMs: request.timeoutMs }).then(
+      () => {
+        this.#restoreVersion = version
+        this.#read(request, 'local', true, respond)
+      },
+      (error: unknown) => this.#replies.refuse(respond, error),
+    )
+  }
+
   #fail(mode: ReadMode, error: unknown, respond: Respond): void {
     if (typeof mode === 'object') this.#context.stall.noteFailedRead(mode.maxStalenessMs)
     this.#replies.refuse(respond, error)
@@ -172,7 +198,8 @@ export class ShardReads {
     const { replica, machine } = this.#context
     const read: ReadyRead = {
       machine,
-      isDirect: () => machine.hasCursors && this.#isDirect(request),
+      isDirect: () =>
+        machine.hasCursors && this.#isDirect(request) && !this.#mayBeHalfRestored(request),
       finish: (then) => this.#read({ ...request, onReady: undefined }, 'local', isFresh, then),
     }
     replica.readBarrier(mode, { timeoutMs: request.timeoutMs }).then(
@@ -185,6 +212,7 @@ export class ShardReads {
   #isDirect({ epoch, payload }: Pick<Query, 'epoch' | 'payload'>): boolean {
     const { replica, machine, gate, expiry } = this.#context
     if (replica.status !== 'open' || epoch < machine.epoch) return false
+    if (closureOf(this.#context.restores, { kind: 'query', payload }) !== undefined) return false
     if (machine.transactions.prepared.size > 0 && gate.lockedRead(payload) !== undefined)
       return false
     return expiry.nextMs === Infinity || (expiry.now() ?? Infinity) < expiry.nextMs

@@ -6,6 +6,7 @@ import type { KvRequest, Respond } from '../../protocol/wire.ts'
 import { ReplicaSubscriptions } from '../../watch/host/replica-subscriptions.ts'
 import { appliedWaits } from '../applied-waits.ts'
 import type { AppliedWaits } from '../applied-waits.ts'
+import { closureOf } from '../closed-keys.ts'
 import { LeaderRevision } from '../leader-revision.ts'
 import type { Stall } from '../stall.ts'
 import { changesAfter } from '../watch-changes.ts'
@@ -69,13 +70,9 @@ export class ShardWatches {
     const prefix = rawBound(request.prefix)
     let from = after
     const check = (): boolean => {
-      const page = changesAfter(
-        this.#context.machine,
-        from,
-        prefix,
-        request,
-        this.#context.commandBytesMax,
-      )
+      const page =
+        closureOf(this.#context.restores, request) ??
+        changesAfter(this.#context.machine, from, prefix, request, this.#context.commandBytesMax)
       if (page instanceof QuorateError) this.#replies.refuse(respond, page)
       else if (request.checkOnly === true) this.#replies.ok(respond, encodeWatchPage(after, []))
       else if (page.changes.length > 0 || page.hasMore) {

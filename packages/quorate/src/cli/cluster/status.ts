@@ -352,5 +352,6 @@ export function statusLines(status: KvStatus): string[] {
     ...setLines(status),
     ...storeLines(status),
     ...omittedGroupLines(status),
+    ...(status.restoring === undefined ? [] : ['', status.restoring]),
   ]
 }

@@ -41,7 +41,13 @@ so a failed backup leaves an older file intact.`,
     ),
     TIMEOUT_MS,
   )
-    .argument('<file>', 'the file; "-" is standard input')
+    .argument('[file]', 'the file; "-" is standard input')
+    .addOption(
+      new Option(
+        '--abandon',
+        'open a store that an unfinished restore has closed, and keep its partial data',
+      ).conflicts(['overwrite', 'prefix', 'stores', 'users', 'dryRun', 'skip']),
+    )
     .option(
       '--overwrite',
       'replace existing items of the same name, except users; topics and custom stores lose all newer data',
@@ -72,7 +78,8 @@ so a failed backup leaves an older file intact.`,
 The file and the cluster are checked before anything is written. The cluster must run every service that the
 backup contains, and may have another algorithm and any number of hosts and key shards. Users are restored first.
 --overwrite lists what it discards, and asks on a terminal. Elsewhere, deleting newer topic records needs --yes.
-Repeat an interrupted restore with --overwrite, as an admin of the backup. Standard input is buffered in TMPDIR.`,
+Clients are refused until the restore has finished. After an interruption, repeat the same command, as an admin
+of the backup. Standard input is buffered in TMPDIR.`,
     )
     .action(restoreFrom)
 }

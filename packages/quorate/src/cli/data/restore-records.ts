@@ -1,5 +1,5 @@
 // restore --stores: restores records of custom stores one by one, and leaves all other data as it is.
-import { BackupJob, recordsOfBackup, verifyBackup } from '@quorate/cluster/internal'
+import { BackupJob, checksumOf, recordsOfBackup, verifyBackup } from '@quorate/cluster/internal'
 import type { BackupSource } from '@quorate/kv'
 import { shownPrefix } from '../../output/keys.ts'
 import { printResult } from '../../output/report.ts'
@@ -32,7 +32,9 @@ export async function restoreRecords(
       },
     })
   }
-  const stores = await transferRecords(transfers, { file, flags, signal })
+  const sections = transfers.map(({ store }) => `store-${store}`).sort()
+  const scope = { backup: checksumOf(backup.contents), sections, prefix }
+  const stores = await transferRecords(transfers, { file, flags, signal, scope })
   if (prefix !== '' && stores.every(({ records }) => records === 0))
     throw new CommandEnd(
       'notFound',

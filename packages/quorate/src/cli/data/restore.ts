@@ -9,7 +9,7 @@ import { createProgress, timeLeft } from '../../output/progress.ts'
 import { printNote, printResult } from '../../output/report.ts'
 import { CommandEnd, exitOf } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
-import { withConnection } from '../options/options.ts'
+import { withCluster, withConnection } from '../options/options.ts'
 import { amount, discardListing, listing, printWarnings } from './backup-listing.ts'
 import { restoreRecords } from './restore-records.ts'
 import type { RecordRestoreFlags } from './restore-records.ts'
@@ -19,12 +19,25 @@ const CHUNK_BYTES = 65_536
 const LOCAL_CONNECT_MS = 3_000
 
 interface RestoreFlags extends RecordRestoreFlags {
+  readonly abandon?: true
   readonly skip?: readonly string[]
   readonly users?: readonly string[]
 }
 
 /** Runs the command. */
-export async function restoreFrom(file: string, options: RestoreFlags): Promise<void> {
+export async function restoreFrom(file: string | undefined, options: RestoreFlags): Promise<void> {
+  if ((file === undefined) !== (options.abandon === true))
+    throw new CommandEnd('usage', 'name either a backup file or --abandon')
+  if (file !== undefined) return restoreFile(file, options)
+  const abandoned = await withCluster(options, ({ admin }) =>
+    admin.abandonRestore({ timeoutMs: options.timeout }),
+  )
+  printResult(options, { abandoned }, () =>
+    abandoned ? 'the store is open; its data may be incomplete' : 'no restore is unfinished',
+  )
+}
+
+async function restoreFile(file: string, options: RestoreFlags): Promise<void> {
   const { signal, forget } = untilInterrupted()
   const { overwrite, skip, prefix, users, timeout: timeoutMs } = options
   let isWriting = false
@@ -166,6 +179,6 @@ async function* chunksOf(
 
 function howToRepeat(isWriting: boolean): string {
   return isWriting
-    ? 'interrupted; a part may have been restored: repeat it with --overwrite, as an admin if the backup has users'
+    ? 'interrupted; the store may stay closed: repeat the command, as an admin if the backup has users, or run "quorate restore --abandon"'
     : 'interrupted; nothing was restored'
 }
