@@ -49,7 +49,9 @@ test('a custom store moves from Raft to Paxos, although a host fails and the res
       const { cluster, part } = on('b')
       const lengths = [Infinity, 5]
       await expect(cluster.restore(() => source(lengths.shift()))).rejects.toThrow('not complete')
-      expect(await part.shard(0).letters()).toBe('')
+      await expect(part.shard(0).letters()).rejects.toMatchObject({
+        details: { reason: 'restoring' },
+      })
       expect((await cluster.restore(source)).sections).toMatchObject([
         { name: 'store-lines', counts: { shards: 2 } },
       ])

@@ -117,6 +117,10 @@ test('a restore by a user who is not an admin raises versions once, and is refus
   const version = async () => (await all.run(kv.put('k', ''))).version
   await expect(restore('read')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   expect(await version()).toBeLessThan(highest)
+  await expect(restore('write')).rejects.toThrow('which prefix (--prefix) can limit')
+  await all.run(
+    kv.admin.changeUsers({ type: 'grant', name: 'write', prefix: '', rights: ['write'] }),
+  )
   await restore('write')
   const raised = await version()
   expect(raised).toBeGreaterThan(highest)
@@ -155,6 +159,7 @@ test.each(['aborted', 'killed and repeated'])(
     if (how === 'aborted') abort.abort()
     else await all.run(client.close().then(() => kv.restore(source, options)))
     expect(await all.run(failure)).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    expect(await all.run(kv.admin.abandonRestore())).toBe(how === 'aborted')
     await all.run(kv.put('k', 'newer'))
     await all.run(new Promise((resolve) => handle(late, resolve)))
     expect((await all.run(kv.get('k')))?.text()).toBe('newer')

@@ -294,7 +294,8 @@ describe('restore', () => {
     const restore = outcomeOf(kv.restore(source, { skip: ['notes'] }))
     await pass(all.clock, RIGHTS_VALID_MS, 50)
     expect(restore.error).toBeUndefined()
-    expect([kv.access.has('app'), await all.run(kv.count())]).toEqual([true, 0])
+    const { shards } = await all.run(kv.status())
+    expect([kv.access.has('app'), shards.filter(({ keys }) => keys > 0)]).toEqual([true, []])
     await pass(all.clock, 10_000, 50)
     expect(restore.value).toMatchObject({ entries: 1 })
   })
@@ -343,6 +344,8 @@ describe('restore', () => {
         outcomeOf(client.restore(stalling, { skip: ['notes'] }))
       }),
     )
+    // Only an open store shows that the client may write.
+    await all.run(kv.admin.abandonRestore())
     await all.run(client.put('k', '1'))
     const batched = Promise.allSettled([client.put('k', '1'), client.increment('k')])
     expect(await all.run(batched)).toMatchObject([

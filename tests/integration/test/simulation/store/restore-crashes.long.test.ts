@@ -1,6 +1,7 @@
 // A restore closes the keys and custom stores that it writes. Whenever its client and hosts lose power, a reader finds the
 // old data, a closed store or the whole backup.
 import { defineStore, hostStore } from '@quorate/cluster'
+import { whileClosed } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import type { BackupSource, Kv } from '@quorate/kv'
 import { expect, test, vi } from 'vitest'
@@ -205,6 +206,23 @@ test('a restore of a prefix closes only that prefix, and only its repeat may fol
     expect(await kv.count()).toBe(4)
   })
 })
+
+test('a restore of records with a prefix closes only those records', () =>
+  inCluster(8, async (on) => {
+    const { kv, counters: store } = on('h2')
+    const { ask } = storeOf(kv).restores
+    const attempt = { ask, id: 'records', found: await ask(undefined, PATIENT) }
+    const scope = { backup: 0, sections: ['store-counters'], prefix: 'a/' }
+    async function write(): Promise<void> {
+      const closed = store.key('a/1')
+      for (const call of [() => closed.add(), () => closed.get(), () => store.keys()])
+        await expect(call()).rejects.toMatchObject(CLOSED)
+      expect([await store.key('b/1').add(), await kv.count()]).toEqual([1, 0])
+      expect(await store.keys({ prefix: 'b/' })).toMatchObject({ keys: ['b/1'] })
+    }
+    await whileClosed(attempt, scope, PATIENT, { check: () => Promise.resolve(), write })
+    expect(await store.key('a/1').add()).toBe(1)
+  }))
 
 test('a restore that another has replaced fails, and overwrites nothing afterwards', async () => {
   const source = await ofAnotherCluster()
