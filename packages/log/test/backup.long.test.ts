@@ -163,11 +163,12 @@ it('a preview counts the records, offsets and settings that a restore would disc
   }))
 
 /** Replaces host `a` with an empty one, which bootstraps a new cluster. */
-async function replaceCluster({ cluster, log, pass }: World): Promise<void> {
+async function replaceCluster({ cluster, connect, pass }: World): Promise<void> {
   cluster.crash('a')
   cluster.wipe('a')
   await pass(1_000)
   cluster.start('a')
+  const { log } = await connect('newcomer')
   expect(await log.topics({ timeoutMs: 60_000 })).toEqual([])
 }
 
@@ -175,21 +176,23 @@ it.each(['the same', 'a new'])(
   'running producers and consumers continue after a restore into %s cluster',
   (target) =>
     simulated({ isManaged: true, hosts: ['a'] }, async (world) => {
-      const { log, sections, pass, until } = world
+      const { log, members, pass, until } = world
       await log.createTopic('t', { partitions: 2 })
       const append = (value: string) =>
         log.append('t', [{ key: 'k', value }], { timeoutMs: 60_000 })
       await append('saved')
-      const backup = await backUp(sections.get('a')!)
+      const records: Uint8Array[] = []
+      for await (const chunk of members.get('a')!.backup({ compress: false })) records.push(chunk)
       await append('lost')
       const seen: string[] = []
       const consumer = log.consume(
         't',
         'g',
-        (records) => void seen.push(...records.map(({ value }) => text(value))),
+        (batch) => void seen.push(...batch.map(({ value }) => text(value))),
       )
       await until(() => seen.length === 2)
-      const restore = () => sections.get('a')!.import(streamOf(backup), { overwrite: true })
+      const restore = () =>
+        members.get('a')!.restore(() => streamOf({ records }), { overwrite: true })
       await (target === 'a new' ? replaceCluster(world) : restore())
       const appends = Promise.allSettled(['1', '2', '3'].map(append))
       if (target === 'a new') await pass(15_000).then(restore)
