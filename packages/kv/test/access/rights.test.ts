@@ -110,6 +110,25 @@ describe.each(['on a host', 'over a connection'])('a user %s', (way) => {
     },
   )
 
+  test('can neither close all keys for a restore, nor abandon such a restore, with rights for a prefix', async () => {
+    const whole = async function* (): AsyncGenerator<Uint8Array> {
+      yield* backup
+    }
+    const restore = (store: KvUserStore): unknown => store.restore(whole, { overwrite: true })
+    expect(await isRefused(restore, storeOf('admin'))).toBe(true)
+
+    let isConfirmed = false
+    const failing = (): AsyncGenerator<Uint8Array> => {
+      if (isConfirmed) throw new Error('interrupted')
+      return whole()
+    }
+    const options = { overwrite: true, confirm: () => (isConfirmed = true) }
+    await expect(storeOf('root').restore(failing, options)).rejects.toThrow('interrupted')
+    const abandon = ({ admin }: KvUserStore): unknown => admin.abandonRestore?.()
+    expect(await isRefused(abandon, storeOf('admin'))).toBe(true)
+    expect(await abandon(storeOf('root'))).toBe(true)
+  })
+
   test('has rights for no other keys, nor for a range that is more than its own', async () => {
     const store = storeOf('both')
     for (const run of [

@@ -145,7 +145,7 @@ export const commandGroups: readonly CommandGroup[] = [
     heading: LOOK_AFTER,
     commands: {
       'backup [options] <file>': 'back up a running cluster to a file',
-      'restore [options] <file>': 'restore a cluster from a backup file',
+      'restore [options] [file]': 'restore a cluster from a backup file',
     },
     load: () => import('./data/backup.ts').then(({ addBackup }) => addBackup),
   },
