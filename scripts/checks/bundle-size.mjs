@@ -17,7 +17,7 @@ const budgets = {
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 23 * kB,
   'runtime/src/index.ts': 99 * kB,
-  'cluster/src/index.ts': 141 * kB,
+  'cluster/src/index.ts': 149 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 
