@@ -49,7 +49,7 @@ export class Cut {
   #failures = 0
   #keptMs = 0
 
-  /** @param parts - are prepared in this order */
+  /** @param parts - the last one is prepared after all others */
   constructor(parts: readonly CutPart[], signal: AbortSignal | undefined) {
     this.parts = parts
     this.#signal = signal
@@ -62,7 +62,9 @@ export class Cut {
       this.#keptMs = clock.now()
       this.id = Math.max(this.id, Math.floor(this.#keptMs * 1_000)) + 1
       try {
-        for (const part of this.parts) await part.prepare(this)
+        // In parallel, the failure of a host costs one attempt, however many stores it has served.
+        await forAll(this.parts.slice(0, -1), (part) => part.prepare(this))
+        await this.parts.at(-1)?.prepare(this)
         await forAll(this.parts, (part) => part.capture(this))
         return await forAll(this.parts, (part) => part.verify(this))
       } catch (error) {
