@@ -12,7 +12,7 @@ import type {
   Timer,
 } from '@quorate/core'
 import { captureContext, shownAddress, sleep } from '@quorate/core/internal'
-import { NO_LINEAGE, sharesId } from '../protocol/lineage.ts'
+import { NO_LINEAGE, clusterIdsOf, sharesId } from '../protocol/lineage.ts'
 import type { Lineage } from '../protocol/lineage.ts'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -69,6 +69,8 @@ export class Pool<
   readonly #inContext = captureContext()
   /** The client's cluster. Once that is known to be durable, only a restore of it may replace it. */
   #cluster = NO_LINEAGE
+  /** The IDs of the clusters that the client has left. An operator may restore the same backup a second time. */
+  #formerIds: readonly string[] = []
   #members: ReadonlySet<NodeId> = new Set()
   #connecting: { resolve(welcome: Welcome): void; reject(error: unknown): void } | undefined
   #lastFailure: unknown
@@ -390,6 +392,7 @@ export class Pool<
     if (ids.length === 0)
       throw new QuorateError('UNAVAILABLE', `${shown} has not joined a cluster yet`)
     if (sharesId([...ids, ...restoredFrom], this.#cluster.ids)) return
+    if (sharesId(restoredFrom, this.#formerIds)) return
     const message = `${shown} belongs to cluster ${ids[0]}, which is not this client's cluster ${this.#cluster.ids[0]} and is not known to be restored from it: correct the address, or finish the restore; to use the new cluster as it is, connect a new client`
     const details = { reason: 'other-cluster', isReplaced: true }
     throw new QuorateError('UNAVAILABLE', message, { details })
@@ -405,6 +408,7 @@ export class Pool<
         throw new QuorateError('CLUSTER_MISMATCH', message)
       }
       for (const other of this.open) if (!other.isLive) other.disconnect('the cluster was replaced')
+      this.#formerIds = clusterIdsOf({ ids: this.#cluster.ids, restoredFrom: this.#formerIds })
       this.#cluster = lineage
       this.#byHost.clear()
     }

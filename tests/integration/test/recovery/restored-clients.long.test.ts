@@ -116,6 +116,16 @@ test('clients wait at an empty cluster, and continue once it is restored, also t
   expect(await reads).toEqual(['key', 'note', 'note', 1])
 })
 
+test('clients follow a second restore of the same backup', async () => {
+  const { first, replace, read } = await world('files')
+  const backup = await buffer(first.kv.backup(PATIENT))
+  for (const _ of ['first', 'second']) {
+    const { kv } = await replace()
+    await kv.restore(() => Readable.from([backup]), PATIENT)
+    expect(await read()).toEqual(['key', 'note', 'note', 1])
+  }
+})
+
 test('clients of a cluster in memory adopt the cluster that replaces it', async () => {
   const { replace, refusing, read } = await world('memory')
   await replace()
