@@ -225,6 +225,8 @@ module.exports = {
           '^packages/quorate/src/(?:config/resolve|cli/host/(?:serve|run-host))\\.ts$',
           // The member history is tested on a real storage, which `runtime` does not depend on.
           '^packages/runtime/src/(?:members/member-history|host/record-storage)\\.ts$',
+          // Restores are interrupted at each request of the router.
+          '^packages/kv/src/create-kv\\.ts$',
           // Repairs of simulated files have no public entry.
           '^packages/storage-fs/src/repair/(?:cut|inspect|salvage)\\.ts$',
         ],

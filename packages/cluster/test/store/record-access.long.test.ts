@@ -1,6 +1,5 @@
 // The operator's access to records, and internal queries, on simulated hosts.
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { DiskRecords } from '../../../runtime/src/program/disk/disk-records.ts'
+import { expect, test, vi } from 'vitest'
 import { BackupJob } from '../../src/backup/job.ts'
 import { writeBackup } from '../../src/backup/backup.ts'
 import { verifyBackup } from '../../src/backup/verify.ts'
@@ -12,7 +11,7 @@ import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { RECORDS } from '../../src/store/section-import.ts'
 import { tagged } from '../../src/store/tags.ts'
 import { testStore } from '../../src/testing.ts'
-import { listenerOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
+import { listenerOf, machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
 repeatWithRecordsOnDisk()
@@ -79,10 +78,10 @@ test.each(['raft', 'paxos'])('with %s, edits that race with commands lose no upd
 
 test('every document of a request is written, although a shard takes only one at a time', () =>
   simulated(hosting('abc'), async ({ on }) => {
-    const pause = vi.spyOn(DiskRecords.prototype, 'needsPause', 'get').mockReturnValue(true)
-    onTestFinished(() => pause.mockRestore())
     const { part } = on('a')
     await part.key('k2').add()
+    for (const id of 'abc')
+      vi.spyOn(machineOf(on(id).part).records, 'needsPause', 'get').mockReturnValue(true)
     const documents = [1, 2, 3].map((count) => ({ key: `k${count}`, state: { count } }))
     const write = { op: 'write', documents, overwrite: false } as const
     const { outcomes } = await gatewayOf(part).records(write, TIMEOUT_MS)

@@ -13,11 +13,11 @@ import { createHost } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryStorage } from '@quorate/storage-memory'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
-import { PATIENCE_MS, eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { PATIENT } from '@quorate/test-support/time/patience'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, test } from 'vitest'
 
-const PATIENT = { timeoutMs: PATIENCE_MS }
 const CLIENTS = ['keys', 'stores', 'topics', 'users']
 const notes = defineStore({
   name: 'notes',
@@ -78,7 +78,6 @@ async function world(storage: 'files' | 'memory') {
   const refusing = new Set<string>()
   const logger: Logger = {
     ...silentLogger,
-    child: () => logger,
     warn({ address }: { address?: string }, message?: string) {
       if (message === 'this client refused another cluster') refusing.add(address!)
     },

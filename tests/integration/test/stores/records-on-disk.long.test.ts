@@ -388,7 +388,8 @@ describe('disk space', () => {
       resizeVolume(volume, Math.ceil(usedMebibytes(volume)) + 78)
       await expect(
         cluster.restore(() => createReadStream(file), { overwrite: true, ...PATIENT }),
-      ).rejects.toThrow('has no room for')
+      ).rejects.toThrow(/has no room for.*--abandon/)
+      expect(await cluster.admin.abandonRestore?.(PATIENT)).toBe(true)
       await expectNotes(client)
     },
   )
