@@ -1,5 +1,5 @@
 // The validated options and the progress of one backup or restore.
-import { QuorateError, abortError, encodeUtf8, flatPrefix, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8, flatPrefix } from '@quorate/core'
 import type { CallOptions, Key, KeyPart } from '@quorate/core'
 import type { OptionNames } from '@quorate/core/internal'
 import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } from './api.ts'
@@ -125,24 +125,6 @@ export class BackupJob {
     const unknown = this.users.find((name) => name !== '*' && !names.includes(name))
     if (unknown === undefined) return
     throw invalid(`the backup has no user ${JSON.stringify(unknown)}: correct users (--users)`)
-  }
-
-  /** Ends a restore of a whole cluster: has the target record those IDs of the backup that are not `known` there. */
-  async recordOrigin(
-    done: BackupProgress,
-    known: readonly string[],
-    record: (ids: readonly string[]) => Promise<unknown>,
-  ): Promise<BackupProgress> {
-    const ids = this.origin.filter((id) => !known.includes(id))
-    if (this.dryRun || this.prefix !== undefined || ids.length === 0) return done
-    try {
-      await record(ids)
-      return done
-    } catch (error) {
-      if (!isQuorateError(error)) throw error
-      const warning = `the restore is complete, but running clients of the original cluster must be restarted: ${error.message}`
-      return { ...done, warnings: [...(done.warnings ?? []), warning] }
-    }
   }
 
   checkSignal(what: string): void {

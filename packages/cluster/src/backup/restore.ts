@@ -30,6 +30,13 @@ export interface RestoreTarget extends PreviewTarget {
   settle?(overwrite: boolean, pass: number): Promise<void>
   /** Called after all sections have accepted the restore, before the first import. */
   prepare?(): Promise<void>
+  /** The IDs of the clusters that the target continues, and a way to add some; absent if it keeps none. */
+  readonly lineage?:
+    | {
+        readonly ids: readonly string[]
+        add(ids: readonly string[]): Promise<unknown>
+      }
+    | undefined
   /** Writes pages of entries; absent in a cluster without keys. */
   importKeys?(pages: AsyncIterable<Uint8Array>, pass: number | undefined): Promise<void>
 }
@@ -121,6 +128,20 @@ async function write(restore: Restore, pass: number | undefined): Promise<void> 
     }
   } finally {
     await cursor.close()
+  }
+  await recordOrigin(restore)
+}
+
+/** Lets the clients of the original cluster follow. It precedes the opening, so an interruption cannot omit it. */
+async function recordOrigin({ target: { lineage }, job }: Restore): Promise<void> {
+  const ids = job.origin.filter((id) => lineage?.ids.includes(id) === false)
+  if (job.prefix !== undefined || ids.length === 0) return
+  try {
+    await lineage?.add(ids)
+  } catch (error) {
+    // Any other failure leaves the store closed, and the repeat records the origin.
+    if (!isQuorateError(error) || !['UNAUTHORIZED', 'MALFORMED'].includes(error.code)) throw error
+    job.warn(`running clients of the original cluster must be restarted: ${error.message}`)
   }
 }
 

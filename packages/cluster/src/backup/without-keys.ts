@@ -54,7 +54,7 @@ export async function restoreCluster(
   const job = new BackupJob(options)
   const { ask } = identity.restores
   job.attempt = { ask, id, found: await ask(undefined, job.call) }
-  const target = { sections: backupSections(host) }
-  const done = await restoreBackup(target, source, await verifyBackup(source, job, target), job)
-  return job.recordOrigin(done, clusterIdsOf(identity.lineage), (ids) => identity.recordOrigin(ids))
+  const lineage = { ids: clusterIdsOf(identity.lineage), add: identity.recordOrigin.bind(identity) }
+  const target = { sections: backupSections(host), lineage }
+  return restoreBackup(target, source, await verifyBackup(source, job, target), job)
 }

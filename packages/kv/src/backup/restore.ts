@@ -14,7 +14,6 @@ import { fenceShards } from './fence-shards.ts'
 import { selectedEntries } from './inspect.ts'
 import { KeysPreview } from './preview-keys.ts'
 import type { RestoreContext } from './preview-keys.ts'
-import { recordOrigin } from './record-origin.ts'
 import { ServiceKeys } from './service-keys.ts'
 import { usersSection } from './users-section.ts'
 import { Writes } from './writes.ts'
@@ -67,10 +66,13 @@ export async function restoreInto(
   }
   const importKeys = (pages: AsyncIterable<Uint8Array>, pass: number | undefined): Promise<void> =>
     writeKeys(context, pages, serviceKeys, job, pass)
+  const lineage = cluster?.clusterIds && {
+    ids: cluster.clusterIds,
+    add: (ids: readonly string[]) => askHosts(router, { op: 'restore-origin', ids }, job.call),
+  }
   try {
-    const target = { sections, keyScope, check, settle, prepare, importKeys }
-    const done = await restoreBackup(target, source, contents, job)
-    return await recordOrigin(router, cluster, job, done)
+    const target = { sections, keyScope, lineage, check, settle, prepare, importKeys }
+    return await restoreBackup(target, source, contents, job)
   } finally {
     if (contents.sections.has('users')) {
       // If this fails, the permissions end with the connection or the next change of users.
