@@ -84,6 +84,22 @@ describe('the backup section', () => {
     expect(world.files()).toEqual(expected.toSorted())
   })
 
+  it('restores blobs whose metadata is written through a wrapper of the store', async () => {
+    using world = await startWorld(alone)
+    const kv = new Proxy(world.kv(), {
+      get(target, name) {
+        const member: unknown = Reflect.get(target, name)
+        return typeof member === 'function' ? (member.bind(target) as unknown) : undefined
+      },
+    })
+    await world.reopen('a', { kv })
+    await world.put('f', 'before')
+    const backup = await world.run(all(world.kv().backup({ compress: false })))
+    await world.put('f', 'after')
+    await world.run(world.kv().restore(() => Readable.from(backup), { overwrite: true }))
+    expect(await world.read('f')).toBe(sha256('before'))
+  })
+
   it('fails instead of omitting an unreadable blob', async () => {
     using world = await startWorld(alone)
     await world.put('f', 'x')

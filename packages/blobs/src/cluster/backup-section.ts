@@ -21,7 +21,7 @@ export function blobSection(
   return {
     name: section,
     covers: serviceName(store),
-    keys: kvName === undefined ? undefined : { store: kvName, prefix: `blobs/${store}/` },
+    keys: { store: kvName, prefix: `blobs/${store}/` },
     async *export({ signal }) {
       const counts = { blobs: 0, bytes: 0 }
       for await (const { name } of blobs.list({ signal })) {

@@ -27,8 +27,8 @@ export interface SectionRestoreOptions extends CallOptions {
 
 /** The keys in which a service keeps its metadata. */
 export interface SectionKeys {
-  /** The name of the key-value store. */
-  readonly store: string
+  /** The name of the key-value store. Without it, the prefix applies to every store of the host. */
+  readonly store?: string | undefined
   /** The prefix of the keys. */
   readonly prefix: string
 }

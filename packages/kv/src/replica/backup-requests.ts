@@ -68,7 +68,7 @@ function serverOf(store: Store): SectionServer {
 
 /** The admins of one store have no access to a service that is built on another store of the host. */
 function sectionsOf({ host, name }: Store): ReturnType<typeof backupSections> {
-  return backupSections(host).filter(({ keys }) => keys === undefined || keys.store === name)
+  return backupSections(host).filter(({ keys }) => (keys?.store ?? name) === name)
 }
 
 function hostInventory(store: Store): Inventory {
