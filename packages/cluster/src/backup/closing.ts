@@ -83,7 +83,11 @@ export async function whileClosed(
 export async function abandonRestore(ask: AskRestores, options: CallOptions): Promise<boolean> {
   const found = await ask(undefined, options)
   const { version, restore } = found
-  if (restore === undefined) return false
+  if (restore === undefined) {
+    // A host that is down may have the only copy of a closing, and would spread it later. This change supersedes it.
+    await ask({ from: found, to: found }, options)
+    return false
+  }
   // If the second step reaches only some hosts, a later restore must check for conflicts again.
   const to = { version: version + 1, restore: { ...restore, stage: 'closed' } } as const
   await ask({ from: found, to }, options)

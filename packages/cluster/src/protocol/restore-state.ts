@@ -62,7 +62,9 @@ export function laterMark(
 /** Whether a decoded value is a valid change. */
 export function isRestoreChange(value: unknown): value is RestoreChange {
   const { from, to } = Object(value) as Partial<RestoreChange>
-  return isState(from) && isState(to) && to.version === from.version + 1
+  if (!isState(from) || !isState(to)) return false
+  const staysOpen = from.restore === undefined && to.restore === undefined
+  return to.version === from.version + (staysOpen ? 0 : 1)
 }
 
 function isState(state: RestoreState | undefined): state is RestoreState {
