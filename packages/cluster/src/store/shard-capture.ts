@@ -50,7 +50,12 @@ export class ShardCaptures {
     }
   }
 
-  async answer(body: Uint8Array, replica: Replica, timeoutMs: number): Promise<Uint8Array> {
+  async answer(
+    body: Uint8Array,
+    replica: Replica,
+    timeoutMs: number,
+    checkOpen: () => void,
+  ): Promise<Uint8Array> {
     const request = decodeWithData(body) as CaptureRequest
     if (isSectionRequest(request)) return this.#streams.answer(request)
     const { cut } = request
@@ -64,6 +69,7 @@ export class ShardCaptures {
         await this.#pause.drain(cut, () => this.#writes > 0, this.#host.clock.now() + timeoutMs / 2)
       }
       while (machine.applying !== undefined) await machine.applying
+      checkOpen()
       if (machine.handover?.stage === 'filling')
         throw new QuorateError('UNAVAILABLE', 'the shard is still receiving its records')
       if (machine.handover !== undefined) return encodeUtf8(MOVED)

@@ -59,6 +59,8 @@ export async function answerForGroup(
       return encodeAnswerJson(await compareReplicas(store, served, request.restore, timeoutMs))
     case 'capture': {
       await replica.readBarrier('quorum', { timeoutMs })
+      // The backup may have asked a host that has missed the closing. A leader cannot have missed it.
+      store.restores.check('keys')
       const timeMs = await served.timeMs()
       const capture = (): Uint8Array => {
         const held =
