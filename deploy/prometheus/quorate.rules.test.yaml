@@ -25,7 +25,15 @@ tests:
       # Test time starts at 0, so earlier backups have negative times.
       - { series: 'kv_backup_timestamp_seconds{instance="a",store="kv"}', values: -89400x15 4800x2 }
       - { series: 'kv_backup_timestamp_seconds{instance="b",store="kv"}', values: -200000x18 }
+      - { series: 'kv_restore_unfinished{instance="a",store="kv"}', values: 0 1x5 0x5 }
     alert_rule_test:
+      - { eval_time: 15m, alertname: QuorateRestoreUnfinished }
+      - eval_time: 25m
+        alertname: QuorateRestoreUnfinished
+        exp_alerts:
+          - exp_labels: { severity: warning, store: kv }
+            exp_annotations: { summary: A running or interrupted restore keeps store kv closed }
+      - { eval_time: 40m, alertname: QuorateRestoreUnfinished }
       - { eval_time: 65m, alertname: QuorateBackupOld }
       - eval_time: 75m
         alertname: QuorateBackupOld

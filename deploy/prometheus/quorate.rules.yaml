@@ -191,6 +191,13 @@ groups:
         annotations:
           summary: Store {{ $labels.store }} has had no complete backup for over a day
 
+      - alert: QuorateRestoreUnfinished
+        expr: max by (job, store) (kv_restore_unfinished) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A running or interrupted restore keeps store {{ $labels.store }} closed
+
       # A leader reports the work of its shards, so the sum over all hosts survives a change of leader.
       - alert: QuorateTasksFailed
         expr: sum by (job, store) (quorate_store_failed_tasks) > 0

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { defineStore, registerBackupSection } from '@quorate/cluster'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import { expect, it } from 'vitest'
-import { openStore } from '../../../../packages/quorate/src/index.ts'
+import { connectStore, openStore } from '../../../../packages/quorate/src/index.ts'
 import { runCommand, startCommand } from '../support/processes.ts'
 
 const CLOSED = { code: 'UNAVAILABLE', details: { reason: 'restoring' } }
@@ -75,7 +75,14 @@ it('keeps keys, records, topics and blobs closed after a killed restore', async 
   await expect(topics).rejects.toThrow('a restore has closed')
   const paths = ['/v1/kv/colour', '/readyz?strict', '/readyz', '/livez']
   expect(await Promise.all(paths.map(statusOf))).toEqual([503, 503, 200, 200])
-  expect(await quorate('status')).toContain('quorate restore --abandon')
+  await expect(quorate('status')).rejects.toThrow('quorate restore --abandon')
+  const remote = directory.own(await connectStore(counters, fresh.clientAddress!))
+  await expect(remote.key('a/1').get()).rejects.toMatchObject(CLOSED)
+  const unfinished = async (): Promise<string | undefined> => {
+    const metrics = await (await fetch(`${fresh.httpAddress}/metrics`)).text()
+    return /^kv_restore_unfinished\S* (\S+)/m.exec(metrics)?.[1]
+  }
+  expect(await unfinished()).toBe('1')
   await expect(quorate('backup', `${file}.2`)).rejects.toThrow('a restore has closed')
   const results = fresh.use(counters).watch.key('a/1').get()[Symbol.asyncIterator]()
   const first = results.next()
@@ -92,4 +99,5 @@ it('keeps keys, records, topics and blobs closed after a killed restore', async 
   await killRestore('--overwrite', '--yes')
   expect(await quorate('restore', '--abandon')).toContain('the store is open')
   expect(await statusOf('/v1/kv/colour')).toBe(200)
+  expect(await unfinished()).toBe('0')
 })

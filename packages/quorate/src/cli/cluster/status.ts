@@ -55,7 +55,8 @@ export function addStatus(program: Command): void {
       missingMap(status) ??
       missingSpace(status) ??
       exceededQuotas(status) ??
-      exceededStoreLimits(status)
+      exceededStoreLimits(status) ??
+      status.restoring
     if (missing !== undefined) throw new CommandEnd('unavailable', missing)
     const [problem] = storeProblems(status)
     if (problem !== undefined) throw new CommandEnd('failed', problem)
