@@ -5,6 +5,7 @@ import type { Discarded } from './api.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, toJson } from '../protocol/sections.ts'
 import type { Captured, CutOutcome, SectionRequest } from '../protocol/sections.ts'
+import type { PositionedSection } from './positions.ts'
 import type { CutSection } from './section-cut.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
 
@@ -15,6 +16,10 @@ const CUT_TRIES = 5
 const CUT_TRY_MS = { min: 800, max: 12_000 }
 
 type Send = (request: SectionRequest, options: CallOptions) => Promise<Uint8Array>
+
+/** All that a section of another host may offer. */
+export type RemoteSection = Omit<CutSection, 'clock'> &
+  Pick<PositionedSection, 'readPositions' | 'exportAt'>
 
 /** Returns the body of a response, or throws the error that it reports. */
 export function bodyOf(name: string, reply: Uint8Array): Uint8Array {
@@ -42,16 +47,20 @@ async function close(send: Send, stream: string): Promise<void> {
   await send({ op: 'section-close', stream }, { timeoutMs: CLOSE_TIMEOUT_MS }).catch(() => {})
 }
 
-/** Yields the records of an open export, and closes its stream. */
+/** Sends the pages of `input` to an open export, yields its records, and closes its stream. */
 export function readStream(
   name: string,
   send: Send,
   stream: string,
   options: CallOptions,
+  input: AsyncIterable<Uint8Array> | Iterable<Uint8Array> = [],
 ): AsyncGenerator<Uint8Array, SectionSummary> {
   async function* pages(): AsyncGenerator<Uint8Array, SectionSummary> {
     try {
-      for (let step = 0; ; step++) {
+      let step = 0
+      for await (const data of input)
+        await call(name, send, { op: 'section-step', stream, step: step++, data }, options)
+      for (; ; step++) {
         const request = { op: 'section-step', stream, step } as const
         const { isDone, body } = await call(name, send, request, options)
         if (isDone) return fromJson(body) as SectionSummary
@@ -73,11 +82,11 @@ export function remoteSection(
   { name, keys, covers }: Pick<BackupSection, 'name' | 'keys' | 'covers'>,
   send: Send,
   requestBytesMax: number,
-): Omit<CutSection, 'clock'> {
+): RemoteSection {
   const pageBytes = Math.min(PAGE_BYTES, Math.floor(requestBytesMax / 2))
 
   async function open(
-    mode: 'export' | 'preview' | 'check' | 'import',
+    mode: Extract<SectionRequest, { op: 'section-open' }>['mode'],
     options: SectionRestoreOptions,
     captured?: Captured,
   ): Promise<string> {
@@ -122,6 +131,16 @@ export function remoteSection(
     async *export(options, captured) {
       const stream = await open('export', { ...options, overwrite: false }, captured)
       return yield* readStream(name, send, stream, options)
+    },
+    async readPositions(options) {
+      const stream = await open('positions', { ...options, overwrite: false })
+      let positions: Uint8Array = new Uint8Array(0)
+      for await (const record of readStream(name, send, stream, options)) positions = record.slice()
+      return positions
+    },
+    async *exportAt(positions, options) {
+      const stream = await open('export-at', { ...options, overwrite: false })
+      return yield* readStream(name, send, stream, options, pagesOf([positions], pageBytes))
     },
     async cut(step, options) {
       const partMs = Math.ceil((options.timeoutMs ?? Infinity) / CUT_TRIES)

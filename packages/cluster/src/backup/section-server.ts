@@ -1,7 +1,8 @@
 // Runs exports and imports on a host for remote callers. A stream holds one page at a time, so the slower side sets the pace.
 import { QuorateError, abortError, encodeUtf8, fairPool, isQuorateError } from '@quorate/core'
-import type { FairPool, PoolShare, Timer } from '@quorate/core'
+import type { CallOptions, FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { hasPositions } from './positions.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, response, toJson } from '../protocol/sections.ts'
 import type { SectionRequest } from '../protocol/sections.ts'
@@ -103,10 +104,8 @@ export class SectionServer {
     throw new QuorateError('UNAVAILABLE', `host ${this.#host.id} no longer provides it: retry`)
   }
 
-  #open(
-    { section: name, mode, overwrite, pass, timeoutMs, pageBytes, captured }: OpenRequest,
-    slot: PoolShare,
-  ): string {
+  #open(request: OpenRequest, slot: PoolShare): string {
+    const { section: name, mode, overwrite, pass, timeoutMs, pageBytes } = request
     const { id: host, clock, limits } = this.#host
     const section = this.#section(name)
     if (!slot.request(1)) {
@@ -121,14 +120,12 @@ export class SectionServer {
     const options = { signal, timeoutMs, overwrite, pass }
     const bytesMax = Math.min(pageBytes, PAGE_BYTES, Math.floor(limits.frameBytesMax / 2))
     const next =
-      mode === 'export'
+      mode === 'export' || mode === 'positions' || mode === 'export-at'
         ? download(
-            transformed(
-              isCutSection(section)
-                ? section.export({ signal, timeoutMs }, captured)
-                : section.export({ signal, timeoutMs }),
-              (records) => pagesOf(records, bytesMax),
-            ),
+            (input) =>
+              transformed(exported(section, request, input, { signal, timeoutMs }), (records) =>
+                pagesOf(records, bytesMax),
+              ),
             signal,
           )
         : upload(async (records) => {
@@ -204,11 +201,40 @@ export class SectionServer {
   }
 }
 
-function download(pages: AsyncGenerator<Uint8Array, unknown>, signal: AbortSignal): Step {
+/** The records that a request reads. A section without positions has empty ones. */
+async function* exported(
+  section: BackupSection,
+  { mode, captured }: OpenRequest,
+  input: AsyncIterable<Uint8Array>,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, SectionSummary> {
+  if (mode === 'positions') {
+    if (hasPositions(section)) yield await section.readPositions(options)
+    return { counts: {} }
+  }
+  if (hasPositions(section))
+    for await (const positions of input) return yield* section.exportAt(positions, options)
+  return yield* isCutSection(section) ? section.export(options, captured) : section.export(options)
+}
+
+/** Collects the pages of the steps that have data. Each later step reads a page of `produce`. */
+function download(
+  produce: (input: AsyncIterable<Uint8Array>) => AsyncGenerator<Uint8Array, unknown>,
+  signal: AbortSignal,
+): Step {
+  const received: Uint8Array[] = []
+  async function* input(): AsyncGenerator<Uint8Array> {
+    yield* received
+  }
+  const pages = produce(recordsOf(input()))
   signal.addEventListener('abort', () => void pages.return(undefined).catch(() => {}), {
     once: true,
   })
-  return async () => {
+  return async (data) => {
+    if (data !== undefined) {
+      received.push(data)
+      return response(STATUS.more)
+    }
     const next = await pages.next()
     // An export that was ended early must not look complete.
     if (signal.aborted) throw abortError(signal, 'the export')

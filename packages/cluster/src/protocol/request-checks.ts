@@ -54,7 +54,8 @@ const PLACEMENT_CHECKS: RequestChecks<PlacementRequest> = {
 export const SECTION_CHECKS: RequestChecks<SectionRequest> = {
   'section-open': {
     section: field.string,
-    mode: (value) => ['export', 'preview', 'check', 'import'].includes(value as string),
+    mode: (value) =>
+      ['export', 'positions', 'export-at', 'preview', 'check', 'import'].includes(value as string),
     overwrite: field.boolean,
     pass: field.optional(field.whole),
     pageBytes: field.positive,

@@ -45,7 +45,8 @@ export type SectionRequest =
   | {
       readonly op: 'section-open'
       readonly section: string
-      readonly mode: 'export' | 'preview' | 'check' | 'import'
+      /** `export-at` uploads the record of `positions`, and then reads. Release 0.8.0 refuses both as `MALFORMED`. */
+      readonly mode: 'export' | 'positions' | 'export-at' | 'preview' | 'check' | 'import'
       readonly overwrite: boolean
       readonly pageBytes: number
       /** The time limit of the section's own requests. */

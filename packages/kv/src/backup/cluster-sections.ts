@@ -4,7 +4,7 @@ import { fromJson, remoteSection } from '@quorate/cluster/internal'
 import type {
   AdminCallOptions,
   AskRestores,
-  CutSection,
+  RemoteSection,
   RestoreState,
 } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
@@ -65,7 +65,7 @@ export async function clusterSections(
     throw error
   }
   const sections = inventory.sections.map((section): BackupSection => {
-    const on = (host: NodeId): Omit<CutSection, 'clock'> =>
+    const on = (host: NodeId): RemoteSection =>
       remoteSection(
         section,
         (request, call) => askWhileUp(router, host, request, call),
@@ -84,12 +84,20 @@ export async function clusterSections(
       hasFailed ||= !isQuorateError(error, 'MALFORMED')
       throw error
     }
-    const found: Omit<CutSection, 'clock'> = {
+    const { readPositions, exportAt, ...found }: RemoteSection = {
       ...remoteSection(
         section,
         (request, call) => askHosts(router, request, call, [section.host]),
         commandBytesMax,
       ),
+      readPositions: async (call) => (await attempt(call)).readPositions(call).catch(fail),
+      async *exportAt(positions, call) {
+        try {
+          return yield* (await attempt(call)).exportAt(positions, call)
+        } catch (error) {
+          return fail(error)
+        }
+      },
       async *export(call, captured) {
         try {
           return yield* (captured ? current : await attempt(call)).export(call, captured)
@@ -101,8 +109,12 @@ export async function clusterSections(
         (step.type === 'prepare' ? await attempt(call) : current).cut(step, call).catch(fail),
       import: async (records, call) => (await attempt(call)).import(records, call).catch(fail),
     }
-    // Only custom stores take part in the cut.
-    return Object.assign(found, section.name.startsWith('store-') && { clock: router.clock })
+    // Only custom stores take part in the cut, and only topics have positions.
+    return Object.assign(
+      found,
+      section.name.startsWith('store-') && { clock: router.clock },
+      section.name.split('/')[0] === 'topics' && { readPositions, exportAt },
+    )
   })
   return { ...inventory, sections }
 }

@@ -1,17 +1,19 @@
-// Streams one partition from its leader, page by page, up to where it ended when its group offsets were read.
+// Streams one partition from its leader, page by page, up to where it ended when the export began.
 import type { CallOptions } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import { BATCH_BYTES_MAX } from '../checks.ts'
 import type { LogCalls } from '../client/log-calls.ts'
 import { blocksOf, readBatch, recordsOf } from '../wire/batch.ts'
 import { concat, EMPTY, pack } from '../wire/message.ts'
-import type { Address } from '../wire/requests.ts'
+import type { Address, ImportedState } from '../wire/requests.ts'
 import type { BackupRecord } from './format.ts'
 
+/** @param earlier - the offsets of the groups before the cut of the backup */
 export async function* exportPartition(
   calls: LogCalls,
   address: Address,
   call: CallOptions,
+  earlier: ImportedState['committed'] | undefined,
 ): AsyncGenerator<Uint8Array, { records: number; groups: readonly string[] }> {
   const { partition } = address
   const { head: start } = await calls.call(call, (signal) =>
@@ -45,7 +47,12 @@ export async function* exportPartition(
         yield pack({ type: 'batches', partition } satisfies BackupRecord, concat(part))
     offset = head.end
   }
-  const { committed, details } = start
+  const { details } = start
+  const current = new Map(start.committed)
+  // A group may have been reset before the cut.
+  const committed = (earlier ?? start.committed).map(
+    ([name, offset]) => [name, Math.min(offset, current.get(name) ?? offset)] as const,
+  )
   const state = {
     first,
     next,

@@ -1,10 +1,7 @@
 // The topics in a backup of the cluster: settings, records with their offsets and timestamps, group offsets and producers.
-import type {
-  BackupSection,
-  Discarded,
-  SectionRestoreOptions,
-  SectionSummary,
-} from '@quorate/cluster'
+import type { Discarded, SectionRestoreOptions, SectionSummary } from '@quorate/cluster'
+import { fromJson, toJson } from '@quorate/cluster/internal'
+import type { PositionedSection } from '@quorate/cluster/internal'
 import type { CallOptions } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { checkTopicName, countPartitions, isMissingTopic, partitionsExceeded } from '../checks.ts'
@@ -15,17 +12,21 @@ import { kindOf } from '../placement/topic-sets.ts'
 import type { HostContext } from '../replica/context.ts'
 import { blocksOf, readBatch } from '../wire/batch.ts'
 import { pack, unpack } from '../wire/message.ts'
+import type { ImportedState } from '../wire/requests.ts'
 import { exportPartition } from './export-partition.ts'
 import type { BackupRecord, Manifest } from './format.ts'
 import { FORMAT_VERSION } from './format.ts'
 import { TopicsPreview } from './preview-topics.ts'
+
+/** The offsets of the groups, by topic id and partition. */
+type Positions = Partial<Record<number, readonly ImportedState['committed'][]>>
 
 /** The name of the section of the log with this name. */
 export function sectionOf(log: string): string {
   return log === 'log' ? 'topics' : `topics/${log}`
 }
 
-export class TopicsSection implements BackupSection {
+export class TopicsSection implements PositionedSection {
   readonly name: string
   readonly covers: string
   readonly #context: HostContext
@@ -40,7 +41,37 @@ export class TopicsSection implements BackupSection {
     this.#calls = calls
   }
 
-  async *export(call: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
+  async readPositions(call: CallOptions): Promise<Uint8Array> {
+    const positions: Positions = {}
+    for (const { id, hosts } of await this.#withList(call, (list) => [...list.topics.values()])) {
+      try {
+        const replies = await this.#calls.call(call, (signal) =>
+          Promise.all(
+            hosts.map((_, partition) =>
+              this.#calls.ask('groups', { topic: id, partition }, signal),
+            ),
+          ),
+        )
+        positions[id] = replies.map(({ head }) => head.committed)
+      } catch (error) {
+        if (!isMissingTopic(error)) throw error
+      }
+    }
+    return toJson(positions)
+  }
+
+  exportAt(positions: Uint8Array, call: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
+    return this.#export(call, fromJson(positions) as Positions)
+  }
+
+  export(call: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
+    return this.#export(call)
+  }
+
+  async *#export(
+    call: CallOptions,
+    positions?: Positions,
+  ): AsyncGenerator<Uint8Array, SectionSummary> {
     const topics = await this.#withList(call, (list) =>
       [...list.topics.values()].map((topic) => ({ ...topic, replicas: list.ownReplicas(topic) })),
     )
@@ -52,7 +83,13 @@ export class TopicsSection implements BackupSection {
       const groups = new Set<string>()
       try {
         for (const partition of hosts.keys()) {
-          const exported = yield* exportPartition(this.#calls, { topic: id, partition }, call)
+          const earlier = positions && (positions[id]?.[partition] ?? [])
+          const exported = yield* exportPartition(
+            this.#calls,
+            { topic: id, partition },
+            call,
+            earlier,
+          )
           counts.records += exported.records
           for (const group of exported.groups) groups.add(group)
         }
