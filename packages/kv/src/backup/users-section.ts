@@ -1,13 +1,12 @@
 // The users of a store as a backup section: permissions, and the hashes of passwords and tokens.
 // A restore changes or brings back only the users that its caller names, so that it revives no revoked credential.
 import type { BackupSection } from '@quorate/cluster'
-import { Discards, fromJson, sharesId, toJson } from '@quorate/cluster/internal'
+import { Discards, fromJson, toJson } from '@quorate/cluster/internal'
 import type { BackupJob } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { AdminRequest } from '../protocol/admin.ts'
-import type { Inventory } from '../protocol/backup.ts'
 import type { Router } from '../routing/router.ts'
 import type { StoredUsers, UsersRestored } from '../users/requests.ts'
 import { RIGHTS_VALID_MS } from '../users/rights.ts'
@@ -21,7 +20,7 @@ const MARGIN_MS = 5_000
 /** The users of a cluster before a restore. */
 interface Target {
   readonly users: UserTable
-  /** Whether it gets the users that it lacks, without their being named. */
+  /** Whether it has never had a user, and so gets all users without their being named. */
   readonly addsUsers: boolean
   restores(name: string): boolean
 }
@@ -39,21 +38,14 @@ export function usersSection(
     return fromJson(await askHosts(router, request, { ...job.call, isLong }, voters))
   }
   const isNamed = (name: string): boolean => job.users.includes(name) || job.users.includes('*')
-  /** Whether a user of the backup may have been removed from the target. A backup without IDs may be the target's own. */
-  async function mayHaveRemoved({ version }: StoredUsers): Promise<boolean> {
-    if (version === 0) return false
-    if (job.origin.length === 0) return true
-    const inventory = fromJson(await askHosts(router, { op: 'inventory' }, job.call)) as Inventory
-    return inventory.clusterIds === undefined || sharesId(job.origin, inventory.clusterIds)
-  }
   async function readTarget(): Promise<Target> {
     const stored = (await askMap({ op: 'user-export' })) as StoredUsers
     const users = new Map(stored.users)
-    const addsUsers = !(await mayHaveRemoved(stored))
+    const addsUsers = stored.version === 0
     return {
       users,
       addsUsers,
-      restores: (name) => isNamed(name) || (addsUsers && !users.has(name)),
+      restores: (name) => addsUsers || isNamed(name),
     }
   }
   /** Read once, so that the import and its retries do what the preview has shown. */
@@ -103,7 +95,7 @@ export function usersSection(
       if (kept !== '') job.warn(`existing users keep their credentials and permissions: ${kept}`)
       if (absent !== '')
         job.warn(
-          `users that may have been removed are restored only with users (--users): ${absent}`,
+          `a cluster that has had users gets these only if users (--users) names them: ${absent}`,
         )
     },
     async import(records, { signal }) {

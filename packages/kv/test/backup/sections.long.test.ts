@@ -291,7 +291,7 @@ describe('restore', () => {
     // The other hosts learn that z supports the restore.
     await pass(all.clock, 1_000, 50)
     await all.run(all.kv('z').close())
-    const restore = outcomeOf(kv.restore(source, { skip: ['notes'] }))
+    const restore = outcomeOf(kv.restore(source, { skip: ['notes'], users: ['app'] }))
     await pass(all.clock, RIGHTS_VALID_MS, 50)
     expect(restore.error).toBeUndefined()
     const { shards } = await all.run(kv.status())
@@ -398,8 +398,9 @@ describe('restore', () => {
     const client = await all.client('x')
     expect((await all.run(client.restore(source))).warnings).toEqual([
       expect.stringMatching(/keep.*: root$/),
+      expect.stringMatching(/--users.*: app$/),
     ])
-    expect([kv.access.passwordOf('root')?.id, kv.access.has('app')]).toEqual(['p2', true])
+    expect([kv.access.passwordOf('root')?.id, kv.access.has('app')]).toEqual(['p2', false])
     await all.run(client.restore(source, { overwrite: true, users: ['root'] }))
     expect(kv.access.passwordOf('root')?.id).toBe('p1')
   })

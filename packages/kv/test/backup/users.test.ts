@@ -74,13 +74,14 @@ test('a new cluster gets the users of a backup without cluster IDs', async () =>
   expect([kv.access.isOn, kv.access.tokenOf('t')?.hash]).toEqual([true, 'h'])
 })
 
-test('a restored cluster gets the users that it lacks only at the first restore', async () => {
-  const { all, source } = await backedUp()
+test('a cluster that was restored from a backup without cluster IDs gets no removed user from one with IDs', async () => {
+  const { all, kv: original, source } = await backedUp(false)
+  const later = await all.backup(original)
   const kv = await all.start('x')
-  await change(all, kv, ROOT)
   await all.run(kv.restore(source))
   await change(all, kv, { type: 'remove', name: 'former' })
-  await all.run(kv.restore(source, { overwrite }))
+  const { warnings } = await all.run(kv.restore(later, { overwrite }))
+  expect(warnings).toEqual([expect.stringMatching(/--users.*: former$/)])
   expect([kv.access.has('shop'), kv.access.has('former')]).toEqual([true, false])
 })
 
