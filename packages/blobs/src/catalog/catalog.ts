@@ -4,6 +4,7 @@ import { QuorateError, isQuorateError } from '@quorate/core'
 import type { BlobInfo } from '../blobs.ts'
 import type { Settings } from '../options.ts'
 import { checkSignal } from '../tasks.ts'
+import { Holds } from './holds.ts'
 import { Table } from './table.ts'
 
 const PENDING_MAX = 256
@@ -42,8 +43,9 @@ export class Catalog {
   readonly parts: Table<Reference>
   /** By `HASH/UPLOAD`, for repair and garbage collection. */
   readonly references: Table<Reference>
-  /** By `UPLOAD`, with a time to live. A lease only postpones garbage collection; safety does not depend on it. */
+  /** By `UPLOAD` or `HOLD`, with a time to live. A lease only postpones garbage collection; safety does not depend on it. */
   readonly leases: Table<object>
+  readonly holds: Holds
   readonly #leaseMs: number
 
   constructor(settings: Settings) {
@@ -51,6 +53,7 @@ export class Catalog {
     this.parts = new Table(settings, 'part/', isReference)
     this.references = new Table(settings, 'ref/', isReference)
     this.leases = new Table(settings, 'lease/', () => true)
+    this.holds = new Holds(settings, this.leases)
     this.#leaseMs = settings.leaseMs
   }
 
@@ -144,6 +147,10 @@ export class Catalog {
     let existed = false
     await this.names.update(name, signal, async (record = { pending: [] }) => {
       await this.#retire(name, record, ifVersion, signal)
+      if (record.blob !== undefined) {
+        const retire = (upload: string): Promise<void> => this.renew(upload, signal)
+        await preparatory(this.holds.keep(name, record.blob, retire, signal), signal)
+      }
       existed = record.blob !== undefined
       return unlessEmpty({ ...record, blob: undefined })
     })

@@ -1,11 +1,12 @@
 // Blobs in a backup of the cluster. Each blob is a JSON record with its description, followed by records with its
 // content. A restore uploads the blobs again, so the target's metadata never goes back in time.
-import type { BackupSection } from '@quorate/cluster'
 import { Discards } from '@quorate/cluster/internal'
-import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { HoldingSection } from '@quorate/cluster/internal'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { BlobInfo, Blobs } from '../blobs.ts'
 import { sectionOf } from '../context.ts'
 import type { BlobsContext } from '../context.ts'
+import { exportBlobs } from './export-blobs.ts'
 import { importBlobs } from './import-blobs.ts'
 import { serviceName } from './service.ts'
 
@@ -15,24 +16,27 @@ const FORMAT = 1
 export function blobSection(
   context: BlobsContext,
   blobs: Pick<Blobs, 'get' | 'list' | 'stat'>,
-): BackupSection {
+): HoldingSection {
   const { kvName, name: store, tasks } = context
   const section = sectionOf(context)
   return {
     name: section,
     covers: serviceName(store),
     keys: { store: kvName, prefix: `blobs/${store}/` },
-    async *export({ signal }) {
-      const counts = { blobs: 0, bytes: 0 }
-      for await (const { name } of blobs.list({ signal })) {
-        const found = await blobs.get(name, { signal })
-        if (found === undefined) continue
-        yield encodeUtf8(JSON.stringify(found.info))
-        yield* found.body
-        counts.blobs++
-        counts.bytes += found.info.sizeBytes
-      }
-      return { counts, manifest: FORMAT }
+    hold: (step, options) =>
+      tasks.run(options.signal, async (signal) => {
+        const { holds } = context.catalog
+        await context.ready(signal)
+        if (step.type === 'begin') {
+          const id = context.newId()
+          await holds.begin(id, signal)
+          return id
+        }
+        await (step.type === 'renew' ? holds.renew(step.id, signal) : holds.end([step.id], signal))
+        return undefined
+      }),
+    async *export({ hold, signal }) {
+      return { counts: yield* exportBlobs(context, blobs, hold, signal), manifest: FORMAT }
     },
     async previewImport(records, { overwrite, signal }) {
       if (!overwrite) return []

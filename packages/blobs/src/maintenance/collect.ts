@@ -11,6 +11,7 @@ export async function collectMetadata(catalog: Catalog, signal: AbortSignal): Pr
     const expired = value.pending.filter((upload) => !leases.has(upload))
     if (expired.length > 0) await catalog.abandon(name, expired, signal)
   }
+  await catalog.holds.collect(signal)
   await collectReferences(catalog, catalog.parts, signal)
   await collectReferences(catalog, catalog.references, signal)
 }
@@ -30,11 +31,13 @@ async function collectReferences(
       const { blob, pending = [] } = names.get(name) ?? {}
       return blob?.upload !== upload && !pending.includes(upload)
     })
+    // Read after the names and before the leases, because an upload passes through them in this order.
+    const kept = await catalog.holds.uploads(dead, signal)
     const leases = await catalog.leases.getMany(
       dead.map(({ value }) => value.upload),
       signal,
     )
-    const garbage = dead.filter(({ value }) => !leases.has(value.upload))
+    const garbage = dead.filter(({ value }) => !kept.has(value.upload) && !leases.has(value.upload))
     await table.deleteMany(
       garbage.map(({ key }) => key),
       signal,

@@ -5,6 +5,7 @@ import type { Discarded } from './api.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, toJson } from '../protocol/sections.ts'
 import type { Captured, CutOutcome, SectionRequest } from '../protocol/sections.ts'
+import type { HeldOptions, HoldingSection } from './holds.ts'
 import type { PositionedSection } from './positions.ts'
 import type { CutSection } from './section-cut.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from './section.ts'
@@ -19,6 +20,7 @@ type Send = (request: SectionRequest, options: CallOptions) => Promise<Uint8Arra
 
 /** All that a section of another host may offer. */
 export type RemoteSection = Omit<CutSection, 'clock'> &
+  Pick<HoldingSection, 'hold'> &
   Pick<PositionedSection, 'readPositions' | 'exportAt'>
 
 /** Returns the body of a response, or throws the error that it reports. */
@@ -87,15 +89,25 @@ export function remoteSection(
 
   async function open(
     mode: Extract<SectionRequest, { op: 'section-open' }>['mode'],
-    options: SectionRestoreOptions,
+    options: SectionRestoreOptions & HeldOptions,
     captured?: Captured,
   ): Promise<string> {
-    const { overwrite, pass } = options
+    const { overwrite, pass, hold } = options
     const timeoutMs = Math.ceil(Math.min(options.timeoutMs ?? Infinity, TIMEOUT_MAX_MS))
     const { body } = await call(
       name,
       send,
-      { op: 'section-open', section: name, mode, overwrite, pass, pageBytes, timeoutMs, captured },
+      {
+        op: 'section-open',
+        section: name,
+        mode,
+        overwrite,
+        pass,
+        pageBytes,
+        timeoutMs,
+        captured,
+        hold,
+      },
       options,
     )
     return decodeUtf8(body)
@@ -153,6 +165,10 @@ export function remoteSection(
           if (!isQuorateError(error, 'TIMEOUT') || tries === CUT_TRIES) throw error
         }
       }
+    },
+    async hold(step, options) {
+      const { body } = await call(name, send, { op: 'section-hold', section: name, step }, options)
+      return body.length === 0 ? undefined : decodeUtf8(body)
     },
     async previewImport(records, options) {
       const result = await upload(await open('preview', options), records, options)

@@ -2,6 +2,7 @@
 import { QuorateError, abortError, encodeUtf8, fairPool, isQuorateError } from '@quorate/core'
 import type { CallOptions, FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { isHoldingSection } from './holds.ts'
 import { hasPositions } from './positions.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, response, toJson } from '../protocol/sections.ts'
@@ -71,6 +72,11 @@ export class SectionServer {
         const section = this.#section(request.section)
         const outcome = isCutSection(section) ? await section.cut(step, { timeoutMs }) : {}
         return response(STATUS.done, toJson(outcome))
+      }
+      if (request.op === 'section-hold') {
+        const section = this.#section(request.section)
+        const id = isHoldingSection(section) ? await section.hold(request.step, {}) : undefined
+        return response(STATUS.done, encodeUtf8(id ?? ''))
       }
       this.#close(request.stream)
       return response(STATUS.done)
@@ -204,7 +210,7 @@ export class SectionServer {
 /** The records that a request reads. A section without positions has empty ones. */
 async function* exported(
   section: BackupSection,
-  { mode, captured }: OpenRequest,
+  { mode, captured, hold }: OpenRequest,
   input: AsyncIterable<Uint8Array>,
   options: CallOptions,
 ): AsyncGenerator<Uint8Array, SectionSummary> {
@@ -214,6 +220,7 @@ async function* exported(
   }
   if (hasPositions(section))
     for await (const positions of input) return yield* section.exportAt(positions, options)
+  if (isHoldingSection(section)) return yield* section.export({ ...options, hold })
   return yield* isCutSection(section) ? section.export(options, captured) : section.export(options)
 }
 

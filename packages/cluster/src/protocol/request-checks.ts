@@ -62,8 +62,10 @@ export const SECTION_CHECKS: RequestChecks<SectionRequest> = {
     timeoutMs: field.positive,
     user: field.any,
     captured: field.optional(field.object),
+    hold: field.optional(field.string),
   },
   'section-step': { stream: field.string, step: field.integer, data: field.optional(field.bytes) },
+  'section-hold': { section: field.string, step: field.object },
   'section-close': { stream: field.string },
   'section-cut': { section: field.string, step: field.object, timeoutMs: field.positive },
 }

@@ -39,6 +39,11 @@ export interface CutOutcome {
   readonly lost?: 'written' | 'moved' | undefined
 }
 
+/** A step of a hold, which keeps deleted data for a backup. */
+export type HoldStep =
+  | { readonly type: 'begin' }
+  | { readonly type: 'renew' | 'end'; readonly id: string }
+
 /** A request to one host. */
 export type SectionRequest =
   /** Responds with the id of a new stream. */
@@ -57,6 +62,8 @@ export type SectionRequest =
       readonly pass?: number | undefined
       /** The states that an export reads. */
       readonly captured?: Captured | undefined
+      /** The hold whose data an export includes. */
+      readonly hold?: string | undefined
     }
   /** Transfers page number `step`, from 0. A step without `data` reads a page, or ends an upload. */
   | {
@@ -73,6 +80,8 @@ export type SectionRequest =
       readonly step: CutStep
       readonly timeoutMs: number
     }
+  /** Responds with the ID of a new hold, or else with nothing. Release 0.8.0 refuses it as `MALFORMED`. */
+  | { readonly op: 'section-hold'; readonly section: string; readonly step: HoldStep }
 
 /** The first byte of a response. A section's error travels as `failed`, because routers would retry an error reply. */
 export const STATUS = { pending: 0, more: 1, done: 2, failed: 3 } as const

@@ -117,6 +117,7 @@ export const ADMINISTRATION: Readonly<
   'section-step': 'admin',
   'section-close': 'admin',
   'section-cut': 'admin',
+  'section-hold': 'admin',
   'raise-revision': 'admin',
   'raise-revision-once': 'writer',
   'end-sessions': 'admin',

@@ -84,7 +84,7 @@ export async function clusterSections(
       hasFailed ||= !isQuorateError(error, 'MALFORMED')
       throw error
     }
-    const { readPositions, exportAt, ...found }: RemoteSection = {
+    const { readPositions, exportAt, hold, ...found }: RemoteSection = {
       ...remoteSection(
         section,
         (request, call) => askHosts(router, request, call, [section.host]),
@@ -107,13 +107,15 @@ export async function clusterSections(
       },
       cut: async (step, call) =>
         (step.type === 'prepare' ? await attempt(call) : current).cut(step, call).catch(fail),
+      hold: async (step, call) => (await attempt(call)).hold(step, call).catch(fail),
       import: async (records, call) => (await attempt(call)).import(records, call).catch(fail),
     }
-    // Only custom stores take part in the cut, and only topics have positions.
+    // Only custom stores take part in the cut, only topics have positions, and only blobs have holds.
     return Object.assign(
       found,
       section.name.startsWith('store-') && { clock: router.clock },
       section.name.split('/')[0] === 'topics' && { readPositions, exportAt },
+      section.name.split('/')[0] === 'blobs' && { hold },
     )
   })
   return { ...inventory, sections }
