@@ -221,8 +221,9 @@ describe('hosts that stay', () => {
       console.log(`${perOperation.toFixed(1)} bytes kept of an operation, timers ${timers.join()}`)
       // Each makes a dozen objects at three hosts; one of them that stayed would be more than this.
       expect(perOperation).toBeLessThan(60)
-      // A host has a timer for its ticks and one for its proposals; a snapshot or a call under way adds some by chance.
-      expect(least(timers.slice(-third))).toBeLessThanOrEqual(3 * IDS.length)
+      // A host has one timer for its ticks, one for its proposals and two for its history checks. A snapshot or a
+      // call under way adds some by chance.
+      expect(least(timers.slice(-third))).toBeLessThanOrEqual(5 * IDS.length)
     } finally {
       await Promise.all(hosts.map((host) => host.close()))
     }
