@@ -154,6 +154,8 @@ export async function withConversionCode(
     kvOverrides(options),
   ]
   const file = JSON.stringify(backup)
+  // Once the new store has created its first administrator, it gets only the users that a restore names.
+  const users = options.adminPassword === undefined ? '' : ", { users: ['*'] }"
   const cluster =
     options.peers === undefined
       ? ''
@@ -165,7 +167,7 @@ export async function withConversionCode(
     `await fs.promises.writeFile(${file}, source.kv.backup(), { mode: 0o600 })`,
     'await source.close()',
     `const target = ${openCall(target)}`,
-    `await target.kv.restore(() => fs.createReadStream(${file}))`,
+    `await target.kv.restore(() => fs.createReadStream(${file})${users})`,
     'await target.close()',
   ]
   return new QuorateError(error.code, lines.join('\n  '), { details: error.details })

@@ -103,3 +103,27 @@ it.each([
     'converted-value\n',
   )
 })
+
+it('openStore converts the users of a store with adminPassword', async () => {
+  const program = `
+    import { openStore } from 'quorate'
+    const data = process.env.DATA
+    const options = () => ({ data, shards: 2, adminPassword: 'password-of-this-test' })
+    async function openWithRoot(options) {
+      const store = await openStore(options)
+      while ((await store.kv.admin.users()).length === 0)
+        await new Promise((resolve) => setTimeout(resolve, 20))
+      return store
+    }
+    const original = await openWithRoot({ ...options(), shards: 1 })
+    await original.kv.admin.changeUsers({ type: 'add', name: 'shop' })
+    await original.close()
+    const { message } = await openStore(options()).catch((error) => error)
+    // The host creates root in the background, and may do so before the restore begins.
+    const code = message.slice(message.indexOf('\\n')).replaceAll('openStore(', 'openWithRoot(')
+    await eval('(async () => {' + code + '})()')
+    const converted = await openStore({ ...options(), data: data + '-2' })
+    console.log((await converted.kv.admin.users()).map(({ name }) => name).sort().join())
+    await converted.close()`
+  expect(await outputOf(process.execPath, '--input-type=module', '-e', program)).toBe('root,shop\n')
+})
