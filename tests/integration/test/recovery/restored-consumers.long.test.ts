@@ -9,11 +9,10 @@ import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
-import { PATIENCE_MS, eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { PATIENT } from '@quorate/test-support/time/patience'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, test } from 'vitest'
-
-const PATIENT = { timeoutMs: PATIENCE_MS }
 
 test.for(['the host', 'a client'])(
   'a backup by %s has the offsets from before its keys, and the records from after them',

@@ -58,6 +58,7 @@ export class TaskSchedule {
   /** The tasks that must be stored. A restore replaces the list with that of its backup. */
   #acknowledged: string[] = []
   #ids = 0
+  #hasRestoreBegun = false
   /** The key of each job. */
   readonly #keyOf = new Map<string, string>()
   /** Present while the load includes `each`. */
@@ -107,6 +108,7 @@ export class TaskSchedule {
     await this.#underLoad([
       () => this.#restart(this.#pick(TASK_HOSTS), 2),
       async () => {
+        this.#hasRestoreBegun = true
         await this.#ask('restore', backup[0])
         this.#acknowledged = backup[1]
       },
@@ -198,8 +200,8 @@ export class TaskSchedule {
   async #begin(host: string, key: number, ms: number, steps: number = STEPS): Promise<void> {
     const [id, acknowledged] = [`job-${this.#ids++}`, this.#acknowledged]
     this.#keyOf.set(id, `key-${key}`)
-    const errors: { code: string }[] = []
-    const note = (error: { code: string }): number => errors.push(error)
+    const errors: Error[] = []
+    const note = (error: Error): number => errors.push(error)
     const call = (name: string, ...args: unknown[]) =>
       this.#driver.call(host, key, name, [id, ...args])
     const calls: Promise<unknown>[] = [
@@ -211,9 +213,13 @@ export class TaskSchedule {
       await this.#driver.sleep(this.#random.below(150))
     }
     await Promise.all(calls)
-    // A restore ends sessions, so the outcome of a call may be unknown.
+    // A restore closes the store. It also ends sessions, so the outcome of a call may be unknown.
+    const expected = ['KILLED', 'OUTCOME_UNKNOWN']
+    const isExpected = (error: Error & { code?: string }): boolean =>
+      expected.includes(error.code!) ||
+      (this.#hasRestoreBegun && error.message.startsWith('a restore has closed'))
     assert.deepEqual(
-      errors.filter(({ code }) => code !== 'KILLED' && code !== 'OUTCOME_UNKNOWN'),
+      errors.filter((error) => !isExpected(error)),
       [],
     )
   }

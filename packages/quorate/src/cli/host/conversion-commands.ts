@@ -45,7 +45,7 @@ export function withCommands(error: Error, conversion: Conversion): Error {
     hasPeers === true ? start : `test -s ${quoted(backup)} && { ${start} }`,
     commandLine(['restore', backup], client),
   ]
-  const message = `${error.message}. ${note}To convert the store into ${directory}, stop its clients and run these commands; with users, add an admin's --token-file to backup`
+  const message = `${error.message}. ${note}To convert the store into ${directory}, stop its clients and run these commands; with users, add an admin's --token-file to backup, and with an admin password also sign in to restore and add --users '*'`
   return Object.assign(error, { message, commands })
 }
 
