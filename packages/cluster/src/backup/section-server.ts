@@ -4,6 +4,7 @@ import type { CallOptions, FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { isHoldingSection } from './holds.ts'
 import { hasPositions } from './positions.ts'
+import type { PositionedSection } from './positions.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, response, toJson } from '../protocol/sections.ts'
 import type { SectionRequest } from '../protocol/sections.ts'
@@ -207,21 +208,38 @@ export class SectionServer {
   }
 }
 
-/** The records that a request reads. A section without positions has empty ones. */
-async function* exported(
+/**
+ * The records that a request reads. This is no generator, because a shard captures its state in the call of `export`,
+ * which must therefore not wait for the first read.
+ */
+function exported(
   section: BackupSection,
   { mode, captured, hold }: OpenRequest,
   input: AsyncIterable<Uint8Array>,
   options: CallOptions,
 ): AsyncGenerator<Uint8Array, SectionSummary> {
-  if (mode === 'positions') {
-    if (hasPositions(section)) yield await section.readPositions(options)
-    return { counts: {} }
-  }
-  if (hasPositions(section))
-    for await (const positions of input) return yield* section.exportAt(positions, options)
-  if (isHoldingSection(section)) return yield* section.export({ ...options, hold })
-  return yield* isCutSection(section) ? section.export(options, captured) : section.export(options)
+  if (mode === 'positions') return positionsOf(section, options)
+  if (mode === 'export-at' && hasPositions(section)) return exportedAt(section, input, options)
+  if (isHoldingSection(section)) return section.export({ ...options, hold })
+  return isCutSection(section) ? section.export(options, captured) : section.export(options)
+}
+
+/** A section without positions has empty ones. */
+async function* positionsOf(
+  section: BackupSection,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, SectionSummary> {
+  if (hasPositions(section)) yield await section.readPositions(options)
+  return { counts: {} }
+}
+
+async function* exportedAt(
+  section: PositionedSection,
+  input: AsyncIterable<Uint8Array>,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, SectionSummary> {
+  for await (const positions of input) return yield* section.exportAt(positions, options)
+  return yield* section.export(options)
 }
 
 /** Collects the pages of the steps that have data. Each later step reads a page of `produce`. */

@@ -193,7 +193,8 @@ class Leader {
   /** What a backup is asked of this host. */
   async admin(request: CaptureRequest): Promise<Uint8Array> {
     const host = { id: 'a', clock: this.clock, random: createRandom(1) }
-    const store = { host, replica: () => this.served, timeMs: () => this.time.now() ?? 0 }
+    const restores = { check(): void {} }
+    const store = { host, restores, replica: () => this.served, timeMs: () => this.time.now() ?? 0 }
     return answerForGroup(store as unknown as Store, request, 60_000)
   }
 
