@@ -26,7 +26,7 @@ const EXEMPT: Readonly<Record<string, { alerts: RegExp; under?: readonly Assembl
   'a single group has no cluster layer, and so no monitor, moves, quota, cluster time, backups or custom stores':
     {
       alerts:
-        /^(NoQuorum|GroupsUnavailable|NotReady|PeerUnreachable|MemoryHigh|SetsUnderReplicated|MoveStuck|ReplicasDiffer|ClockOff|BackupOld|Quota.*|Tasks.*|TimersFailed|MigrationFailed)$/,
+        /^(NoQuorum|GroupsUnavailable|NotReady|PeerUnreachable|MemoryHigh|SetsUnderReplicated|MoveStuck|ReplicasDiffer|ClockOff|BackupOld|RestoreUnfinished|Quota.*|Tasks.*|TimersFailed|MigrationFailed)$/,
       under: ['replicate'],
     },
 }
