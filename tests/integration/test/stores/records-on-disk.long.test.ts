@@ -257,6 +257,12 @@ describe('mistakes', () => {
     cpSync(own, old, { recursive: true })
     const host = await start(directory)
     await write(host.notes)
+    // Until a checkpoint has truncated the log, a replay brings the older database up to date.
+    const shard = host.store.host.replicas().find(({ group }) => /-s\d+-0$/.test(group))!
+    const written = await shard.readBarrier('quorum', PATIENT)
+    const checkpoints: number[] = []
+    shard.on('snapshot', ({ index }) => void checkpoints.push(index))
+    while (!checkpoints.some((index) => index >= written)) await write(host.notes)
     await host.close()
     rmSync(own, { recursive: true })
     renameSync(old, own)
