@@ -4,7 +4,7 @@ import { QuorateError } from '@quorate/core'
 import type { BlobGetOptions } from './blobs.ts'
 import type { Failures } from './blocks/exchange.ts'
 import { describeFailures } from './blocks/exchange.ts'
-import type { StoredBlob } from './catalog/catalog.ts'
+import type { StoredBlob } from './catalog/records.ts'
 import type { BlobsContext } from './context.ts'
 import { attempts } from './tasks.ts'
 

@@ -5,28 +5,10 @@ import type { BlobInfo } from '../blobs.ts'
 import type { Settings } from '../options.ts'
 import { checkSignal } from '../tasks.ts'
 import { Holds } from './holds.ts'
+import type { NameRecord, Reference, StoredBlob } from './records.ts'
 import { Table } from './table.ts'
 
 const PENDING_MAX = 256
-
-/** A committed upload. */
-export interface StoredBlob extends Omit<BlobInfo, 'name'> {
-  readonly upload: string
-  readonly blockBytes: number
-}
-
-/** All that is live under one name. */
-export interface NameRecord {
-  readonly blob?: StoredBlob | undefined
-  readonly pending: readonly string[]
-}
-
-/** The use of a block by an upload. It has all that is needed to decide whether it is garbage. */
-export interface Reference {
-  readonly name: string
-  readonly upload: string
-  readonly hash: string
-}
 
 /** The public part of a record. */
 export function infoOf(

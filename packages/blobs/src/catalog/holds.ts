@@ -1,7 +1,7 @@
 // Keeps the blobs that are deleted during a backup, because the keys and records in that backup may still refer to them
 // (ADR 121). A hold is live while the list of holds names it; once removed it never returns.
 import type { Settings } from '../options.ts'
-import type { Reference, StoredBlob } from './catalog.ts'
+import type { Reference, StoredBlob } from './records.ts'
 import { Table, pagesOf } from './table.ts'
 import type { Row } from './table.ts'
 

@@ -3,7 +3,7 @@ import type { VerifyOptions, VerifyProblem, VerifyResult } from '@quorate/cluste
 import type { NodeId } from '@quorate/core'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Failures } from '../blocks/exchange.ts'
-import type { Reference } from '../catalog/catalog.ts'
+import type { Reference } from '../catalog/records.ts'
 import type { BlobsContext } from '../context.ts'
 import { checkHealth } from '../maintenance/health.ts'
 

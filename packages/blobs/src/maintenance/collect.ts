@@ -1,6 +1,7 @@
 // Garbage collection of metadata: fences uploads whose lease has expired, then deletes the references of uploads
 // that are no longer live. Any number of hosts may run it at once, and stop at any point.
-import type { Catalog, Reference } from '../catalog/catalog.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+import type { Reference } from '../catalog/records.ts'
 import type { Table } from '../catalog/table.ts'
 import { pagesOf } from '../catalog/table.ts'
 

@@ -1,7 +1,7 @@
 // Counts the replicas of the blocks of all current blobs, by asking every host about a page of blocks at a time.
 import type { NodeId } from '@quorate/core'
 import type { BlobsHealth } from '../blobs.ts'
-import type { Reference } from '../catalog/catalog.ts'
+import type { Reference } from '../catalog/records.ts'
 import { pagesOf } from '../catalog/table.ts'
 import type { BlobsContext } from '../context.ts'
 

@@ -1,6 +1,6 @@
 // Where blocks are and belong during one pass. A host is asked only when it matters, and about a page of blocks at once.
 import type { NodeId } from '@quorate/core'
-import type { Reference } from '../catalog/catalog.ts'
+import type { Reference } from '../catalog/records.ts'
 import type { Layout } from '../catalog/layout.ts'
 import { pagesOf } from '../catalog/table.ts'
 import type { BlobsContext } from '../context.ts'
