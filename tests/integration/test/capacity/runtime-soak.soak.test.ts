@@ -234,7 +234,8 @@ describe('hosts that come and go', () => {
   it('leave heap and handles as they were', { timeout: 600_000 + ROUNDS * 10_000 }, async () => {
     const heap: number[] = []
     let before = 0
-    for (let count = 0; count < WARM_UP + ROUNDS; count++) {
+    // The heap varies by about 400 kB without a trend, so a few rounds would show that as growth.
+    for (let count = 0; count < WARM_UP + 4 * ROUNDS; count++) {
       await round()
       await new Promise((resolve) => setImmediate(resolve))
       if (count < WARM_UP) before = handles()
