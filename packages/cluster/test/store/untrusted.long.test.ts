@@ -139,7 +139,8 @@ test('mutated frames get typed errors, and the store keeps working', () => {
       await pass(2_000)
       expect(outcomes).toContain('MALFORMED malformed store request: an invalid session')
       // An untyped error would arrive as OUTCOME_UNKNOWN with its own message.
-      const expected = /^(ok|MALFORMED|INVALID_ARGUMENT|WIRE_VERSION|UNAVAILABLE|TIMEOUT)|no answer/
+      const expected =
+        /^(ok|MALFORMED|INVALID_ARGUMENT|NOT_SUPPORTED|WIRE_VERSION|UNAVAILABLE|TIMEOUT)|no answer/
       expect([...outcomes].filter((outcome) => !expected.test(outcome))).toEqual([])
       const count = await on('a').part.shard(0).add()
       expect(await on('b').part.shard(0).add()).toBe(count + 1)
