@@ -1,5 +1,5 @@
 // Several coordinators of one store, as many processes have them: asked directly, and by node-cron.
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { schedule } from 'node-cron'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
@@ -9,7 +9,7 @@ import { runCoordinator } from '../src/index.ts'
 /** So long that no test sees a lock end by itself. */
 const TTL_MS = 3_600_000
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 beforeAll(async () => {
   cluster = await testCluster({ hosts: ['a'], replicas: 1 })
   kv = cluster.kv('a')

@@ -1,7 +1,7 @@
 // What the adapter promises beyond the suite of Keyv's authors, with both majors of Keyv: namespaces and keys
 // of any text, lifetimes in the store, writes of any number, limits with an error, and a store that stays open.
 import { kvLimits } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { createCache } from 'cache-manager'
 import { Keyv } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv-6'
@@ -12,7 +12,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { KeyvStore } from '../src/index.ts'
 
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 
 beforeAll(async () => {
   cluster = await testCluster({ hosts: ['a'], replicas: 1 })
@@ -25,7 +25,7 @@ beforeEach(async () => {
   await kv.deleteRange({ start: '' })
 })
 
-async function keysOf(kv: Kv): Promise<string[]> {
+async function keysOf(kv: HostedKv): Promise<string[]> {
   const keys: string[] = []
   for await (const entry of kv.scan({ keysOnly: true })) keys.push(entry.keyText())
   return keys

@@ -1,6 +1,6 @@
 // The suite that Keyv's authors publish for storage adapters, as it is, on one store for all its tests.
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { Keyv } from 'keyv'
 import * as vitest from 'vitest'
 import { testCluster } from '@quorate/test-support/kv/cluster'
@@ -8,7 +8,7 @@ import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { KeyvStore } from '../src/index.ts'
 
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 
 vitest.beforeAll(async () => {
   cluster = await testCluster({ hosts: ['a'], replicas: 1 })

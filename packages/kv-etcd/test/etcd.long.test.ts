@@ -1,7 +1,7 @@
 // What a store on etcd promises beyond the suite: one point in time for scans, lifetimes by leases, locks,
 // watches across compaction, users, and a copy of a store with its lifetimes.
 import { createKv } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
@@ -320,7 +320,7 @@ describe.skipIf(!hasEtcd())('a store on etcd', () => {
 })
 
 /** A store of one host in memory. */
-async function openHost(): Promise<{ readonly kv: Kv; close(): Promise<void> }> {
+async function openHost(): Promise<{ readonly kv: HostedKv; close(): Promise<void> }> {
   const transport = memoryNetwork().transport()
   const host = await createHost({ id: 'a', storage: memoryStorage(), transport })
   const partitioner = hashRing({ members: ['a'], shards: 4, replicas: 1 })

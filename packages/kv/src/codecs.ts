@@ -8,12 +8,12 @@ export interface JsonCodecOptions {
   /**
    * Accepts whatever `JSON.stringify` accepts, so that a `Date` is read back as a string.
    *
-   * @defaultValue `false` in `at` and `atomically`, otherwise `true`
+   * @defaultValue `false` for the writes of a view, otherwise `true`
    */
   readonly lossy?: boolean | undefined
 }
 
-/** On the `write` of a codec: the `write` for `at` and `atomically`. Shared by all copies of this package. */
+/** On the `write` of a codec: the `write` for views. Shared by all copies of this package. */
 const STRICT = Symbol.for('quorate.strictWrite')
 
 /**
@@ -21,7 +21,7 @@ const STRICT = Symbol.for('quorate.strictWrite')
  *
  * Properties that are `undefined` are omitted.
  *
- * In a view of `at` and in `atomically`, a write throws a `TypeError` if JSON would change the
+ * In a view of `at`, a write throws a `TypeError` if JSON would change the
  * value, as for a `Date`, a `Map`, a class instance or `NaN`. The error names the path of that
  * value.
  *

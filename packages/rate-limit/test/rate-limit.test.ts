@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import type { Options } from 'express-rate-limit'
@@ -14,7 +14,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { rateLimitStore } from '../src/index.ts'
 
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 beforeAll(async () => {
   cluster = await testCluster()
   kv = cluster.kv('a')
@@ -23,7 +23,7 @@ afterAll(() => cluster.close())
 
 /** Serves an application with a limit; what express-rate-limit complains about is added to `complaints`. */
 async function serve(
-  store: Kv,
+  store: HostedKv,
   complaints: unknown[],
   options: Partial<Options>,
 ): Promise<{ readonly server: Server; readonly url: string }> {

@@ -2,7 +2,7 @@
 import { closeAll } from '@quorate/core'
 import type { Closeable } from '@quorate/core'
 import { createKv } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
@@ -18,7 +18,7 @@ it.each([['SET k changed'], ['GET k'], ['KEYS *']])('does not get %s through', a
   const open: Pick<Closeable, 'close'>[] = []
   onTestFinished(() => closeAll(open))
   const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
-  const start = async (id: string, other: string): Promise<Kv> => {
+  const start = async (id: string, other: string): Promise<HostedKv> => {
     const host = await createHost({ id, storage: memoryStorage(), transport: network.transport() })
     host.setPeer(other, `memory:${other}`)
     const kv = await createKv({ host, consensus: raft(), partitioner, managed: {} })

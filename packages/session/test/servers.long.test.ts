@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import fastifyCookie from '@fastify/cookie'
 import fastifySession from '@fastify/session'
 import { kvLimits } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import express from 'express'
 import session from 'express-session'
 import fastify from 'fastify'
@@ -49,7 +49,7 @@ const oldestFastify = require('fastify-session-oldest') as typeof fastifySession
 const secret = 'a secret of at least thirty-two characters'
 const maxAge = 3_600_000
 
-async function serveExpress(kv: Kv, slow: Slow, middleware = session): Promise<TestServer> {
+async function serveExpress(kv: HostedKv, slow: Slow, middleware = session): Promise<TestServer> {
   const app = express()
   const store = new SessionStore(kv)
   app.use(
@@ -89,7 +89,11 @@ async function serveExpress(kv: Kv, slow: Slow, middleware = session): Promise<T
   }
 }
 
-async function serveFastify(kv: Kv, slow: Slow, plugin = fastifySession): Promise<TestServer> {
+async function serveFastify(
+  kv: HostedKv,
+  slow: Slow,
+  plugin = fastifySession,
+): Promise<TestServer> {
   const app = fastify({ forceCloseConnections: true })
   await app.register(fastifyCookie)
   const store = new FastifyStore(kv)
@@ -122,8 +126,14 @@ async function serveFastify(kv: Kv, slow: Slow, plugin = fastifySession): Promis
 describe.each([
   ['Express', serveExpress],
   ['Fastify', serveFastify],
-  ['the oldest express-session', (kv: Kv, slow: Slow) => serveExpress(kv, slow, oldestExpress)],
-  ['the oldest @fastify/session', (kv: Kv, slow: Slow) => serveFastify(kv, slow, oldestFastify)],
+  [
+    'the oldest express-session',
+    (kv: HostedKv, slow: Slow) => serveExpress(kv, slow, oldestExpress),
+  ],
+  [
+    'the oldest @fastify/session',
+    (kv: HostedKv, slow: Slow) => serveFastify(kv, slow, oldestFastify),
+  ],
 ])('a login with %s', (_name, serve) => {
   const slow = (): Slow => ({ begun: gate(), end: gate() })
 

@@ -2,7 +2,7 @@
 // requests it does not undo.
 import { promisify } from 'node:util'
 import { kvLimits } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { Cookie } from 'express-session'
 import type { SessionData } from 'express-session'
 import { testCluster } from '@quorate/test-support/kv/cluster'
@@ -14,7 +14,7 @@ import { SessionStore } from '../src/index.ts'
 const HOUR = 3_600_000
 
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 
 beforeAll(async () => {
   cluster = await testCluster()
@@ -37,7 +37,7 @@ function sessionOf(data: object, maxAge?: number): SessionData {
 /** The calls of a store, with promises. */
 function open(
   options = {},
-  store: Kv = kv,
+  store: HostedKv = kv,
 ): {
   readonly get: (id: string) => Promise<SessionData | null | undefined>
   readonly set: (id: string, session: SessionData) => Promise<void>
@@ -123,7 +123,7 @@ describe('a session', () => {
         if (++reads === 1) await open().set('1', sessionOf({ visits: 2 }, 720 * HOUR))
         return entry
       },
-    } as unknown as Kv
+    } as unknown as HostedKv
     await open({}, busy).touch('1', sessionOf({ visits: 1 }, 2 * HOUR))
     expect(await open().get('1')).toMatchObject({ visits: 2 })
     expect(await hours()).toBe(720)

@@ -1,7 +1,7 @@
 // Blob stores over a real kv in the simulator. A test can hold or crash a host at any step of its disk or its calls.
 import type { Random } from '@quorate/core'
 import { createRandom, defined } from '@quorate/core'
-import type { Kv, ManagedOptions } from '@quorate/kv'
+import type { HostedKv, ManagedOptions } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
@@ -46,7 +46,7 @@ export class World {
   onStep: (host: string, step: string) => Promise<void> | void = () => {}
   readonly #options: WorldOptions
   readonly #disks: ReadonlyMap<string, CrashFs>
-  readonly #parts = new Map<string, { host: Host; kv: Kv }>()
+  readonly #parts = new Map<string, { host: Host; kv: HostedKv }>()
   readonly #stores = new Map<string, Blobs>()
   #lastId = 0
 
@@ -132,7 +132,7 @@ export class World {
     return defined(this.#stores.get(id), `${id} is down`)
   }
 
-  kv(id = 'a'): Kv {
+  kv(id = 'a'): HostedKv {
     return defined(this.#parts.get(id), id).kv
   }
 
@@ -257,8 +257,8 @@ export class World {
   }
 }
 
-function gated(kv: Kv, before: (step: string) => Promise<void>): Kv {
-  const scan: Kv['scan'] = async function* (options) {
+function gated(kv: HostedKv, before: (step: string) => Promise<void>): HostedKv {
+  const scan: HostedKv['scan'] = async function* (options) {
     yield* kv.scan(options)
     await before(`scanned ${Buffer.from(options?.start as Uint8Array).toString()}`)
   }

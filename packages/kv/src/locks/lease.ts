@@ -111,7 +111,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     const leased = {
       key: storedKey(this.#format, key),
       // Pooled bytes would keep their whole buffer alive for as long as the lease.
-      value: new Uint8Array(this.#format.toBytes(value, undefined, this.#format.isStrict)),
+      value: new Uint8Array(this.#format.toBytes(value, undefined, true)),
       sent: momentOf(this.#context.clock),
     }
     const raw = rawKey(leased.key)

@@ -26,7 +26,7 @@ export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep
   const key = storedKey(format, step.key)
   switch (step.type) {
     case 'put': {
-      const value = format.toBytes(step.value, undefined, format.isStrict)
+      const value = format.toBytes(step.value, undefined, true)
       if (step.ttlMs === 'keep') return { type: 'rewrite', key, value }
       return until({ type: 'put', key, value, ttlMs: checkTtl(step.ttlMs) }, step.expiresAtMs)
     }

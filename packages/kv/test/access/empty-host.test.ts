@@ -3,7 +3,7 @@
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { MANAGED, ROOT, clusterForUsers } from '../support/users.ts'
 
 let cluster: TestCluster
@@ -23,7 +23,7 @@ describe.each([
   ['rejoins without the map', ['a'], 'c'],
   ['is new', ['a', 'b', 'c'], 'd'],
 ])('a host that %s', (_, mapHosts, id) => {
-  async function start(): Promise<Kv> {
+  async function start(): Promise<HostedKv> {
     const kv = { managed: { ...MANAGED, mapHosts } }
     cluster = await clusterForUsers({ shards: 1, spare: ['d'], kv })
     await cluster.kv('a').put('secret', 'value')

@@ -8,7 +8,7 @@ import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { kvLimits } from '../../src/index.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
 import { storeOf } from '../../src/create-kv.ts'
@@ -19,14 +19,14 @@ const SLOW = { timeoutMs: 50_000 }
 /** The type of the block that ends the state of a shard. */
 const END = 3
 
-async function taken(store: Pick<Kv, 'backup'>): Promise<Uint8Array[]> {
+async function taken(store: Pick<HostedKv, 'backup'>): Promise<Uint8Array[]> {
   const chunks: Uint8Array[] = []
   for await (const chunk of store.backup()) chunks.push(chunk)
   return chunks
 }
 
 /** Waits until the store has so many ranges and none is on its way. */
-async function changed(kv: Kv, ranges: number): Promise<void> {
+async function changed(kv: HostedKv, ranges: number): Promise<void> {
   await eventually(
     () => kv.admin.placement(),
     ({ shards }) =>
@@ -42,7 +42,7 @@ const source = (chunks: readonly Uint8Array[]) =>
     yield* chunks
   }
 
-async function content(store: Pick<Kv, 'scan'>): Promise<Record<string, string>> {
+async function content(store: Pick<HostedKv, 'scan'>): Promise<Record<string, string>> {
   const all: Record<string, string> = {}
   for await (const { key, value } of store.scan()) {
     all[Buffer.from(key).toString('latin1')] = Buffer.from(value).toString('latin1')
@@ -160,7 +160,7 @@ describe('a backup', () => {
     ['merged', () => Promise.resolve()],
     [
       'merged, and split elsewhere',
-      async (kv: Kv) => {
+      async (kv: HostedKv) => {
         await kv.admin.split('c')
         await changed(kv, 2)
       },

@@ -9,7 +9,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { Kv, KvDatabase } from '../../src/index.ts'
+import type { HostedKv, KvDatabase } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { recorded } from '../support/recorded.ts'
@@ -59,7 +59,7 @@ async function onDisk(
 }
 
 /** Waits until the replicas of a host have all keys, and compares their values. */
-async function expectKeys(kv: Kv): Promise<void> {
+async function expectKeys(kv: HostedKv): Promise<void> {
   const machines = (): ReturnType<ReturnType<typeof storeOf>['served']> => storeOf(kv).served()
   const count = (): number => machines().reduce((sum, one) => sum + one.machine.info().keys, 0)
   await eventually(() => count() === KEYS.length)

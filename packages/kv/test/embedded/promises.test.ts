@@ -5,13 +5,13 @@ import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { serveKv } from '../../src/index.ts'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { contend } from '../../src/locks/contender.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { encodeToken } from '../../src/operations/watch-token.ts'
 
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 beforeAll(async () => {
   cluster = await testCluster({
     hosts: ['a'],
@@ -53,7 +53,7 @@ test.each(['before', 'after'])(
   'a caller that is aborted %s its write of a lock is applied leaves the lock free',
   async (when) => {
     const stop = new AbortController()
-    const compareAndSet: Kv['compareAndSet'] = async (key, expected, value, options) => {
+    const compareAndSet: HostedKv['compareAndSet'] = async (key, expected, value, options) => {
       // Without the deadline of the clean-up, which a busy machine may exceed.
       if (stop.signal.aborted) return kv.compareAndSet(key, expected, value)
       if (when === 'after') await kv.compareAndSet(key, expected, value, options)

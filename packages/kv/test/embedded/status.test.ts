@@ -6,7 +6,7 @@ import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
-import type { Kv, KvOptions } from '../../src/index.ts'
+import type { HostedKv, KvOptions } from '../../src/index.ts'
 import { writeReply } from '../../src/protocol/wire.ts'
 import { statusOf } from '../../src/replica/report.ts'
 import type { HostReport, ReplicaReport } from '../../src/replica/report.ts'
@@ -119,13 +119,13 @@ describe('a store', () => {
   test('reports leaders, applied commands, services and times under its name', async () => {
     const hosts = new StillHosts('a', 'b', 'c')
     const name = 'n'.repeat(48)
-    const all: Kv[] = []
+    const all: HostedKv[] = []
     const events: object[] = []
     for (const id of ['a', 'b', 'c']) {
       all.push(await hosts.store(id, { name }))
       if (id === 'a') all[0]?.on('leadership', (event) => void events.push(event))
     }
-    const [a, b] = all as [Kv, Kv]
+    const [a, b] = all as [HostedKv, HostedKv]
     await hosts.run(a.put('k', ''))
     const revisions: object[] = []
     const stop = a.on('applied', (event) => void revisions.push(event))

@@ -6,7 +6,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
-import type { ElectedLeader, Kv, KvClient, Lock } from '../../src/index.ts'
+import type { ElectedLeader, HostedKv, KvClient, Lock } from '../../src/index.ts'
 import { countingClock } from '../support/counting-clock.ts'
 
 const members = ['a', 'b', 'c']
@@ -17,7 +17,7 @@ describe.each([
   ['sorted ranges', rangeTable({ members, splits: ['m', 'quorate.lock/{order}/holder0'] })],
 ] as const)('locks over %s', (_, partitioner) => {
   let cluster: TestCluster
-  let kv: Kv
+  let kv: HostedKv
   let client: KvClient
   beforeAll(async () => {
     cluster = await testCluster({ kv: { partitioner } })
@@ -131,7 +131,7 @@ describe.each([
 
 describe('locks and elections', () => {
   let cluster: TestCluster
-  let kv: Kv
+  let kv: HostedKv
   beforeAll(async () => {
     cluster = await testCluster({ shards: 2 })
     kv = cluster.kv('a')

@@ -6,7 +6,7 @@ import { eventually } from '@quorate/test-support/time/eventually'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connect } from '../../src/index.ts'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { contend } from '../../src/locks/contender.ts'
 import type { ContenderContext } from '../../src/locks/contender.ts'
 import type { RangeQuery } from '../../src/machine/query.ts'
@@ -14,7 +14,7 @@ import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { countingClock } from '../support/counting-clock.ts'
 
 let cluster: TestCluster
-let kv: Kv
+let kv: HostedKv
 beforeAll(async () => {
   cluster = await testCluster({ hosts: ['a'], replicas: 1, shards: 1 })
   kv = cluster.kv('a')

@@ -6,7 +6,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
-import type { Kv, KvClient, Lock, PeriodOptions } from '../../src/index.ts'
+import type { HostedKv, KvClient, Lock, PeriodOptions } from '../../src/index.ts'
 
 const members = ['a', 'b', 'c']
 const seed = Number(process.env['KV_SEED'] ?? 1)
@@ -14,7 +14,7 @@ const seed = Number(process.env['KV_SEED'] ?? 1)
 const AGE: PeriodOptions = { periodMs: 1e12 }
 
 /** Resolves once so many callers wait for something. */
-async function waiting(kv: Kv, prefix: string, count: number): Promise<void> {
+async function waiting(kv: HostedKv, prefix: string, count: number): Promise<void> {
   while ((await kv.count({ prefix: `${prefix}waiting/` })) !== count);
 }
 
@@ -30,7 +30,7 @@ describe.each([
   ],
 ] as const)('a semaphore over %s', (_, partitioner) => {
   let cluster: TestCluster
-  let kv: Kv
+  let kv: HostedKv
   let client: KvClient
   beforeAll(async () => {
     cluster = await testCluster({ kv: { partitioner } })
@@ -96,7 +96,7 @@ describe.each([
     const random = createRandom(seed)
     let holders = 0
     let most = 0
-    const work = async (store: Kv | KvClient, turns: readonly number[]): Promise<void> => {
+    const work = async (store: HostedKv | KvClient, turns: readonly number[]): Promise<void> => {
       for (const turn of turns) {
         await using permit = await store.semaphore('crowd', { permits: 3 })
         expect(permit).toBeDefined()
@@ -109,7 +109,7 @@ describe.each([
     await Promise.all(
       Array.from({ length: 8 }, (__, at) =>
         work(
-          stores[at % 4] as Kv,
+          stores[at % 4] as HostedKv,
           Array.from({ length: 4 }, () => random.below(5)),
         ),
       ),
@@ -138,7 +138,7 @@ describe('a job that runs once in a period', () => {
       dialer: cluster.network.dialer(),
       clock: { ...clock, wallNow: () => clock.wallNow() + AGE.periodMs },
     })
-    const run = (store: Kv | KvClient, name: string): Promise<boolean> =>
+    const run = (store: HostedKv | KvClient, name: string): Promise<boolean> =>
       store.oncePerPeriod('report', AGE, async () => {
         await store.get('x')
         runs.push(name)
@@ -198,7 +198,7 @@ describe('a job that runs once in a period', () => {
         throw new QuorateError(code, 'no leader')
       })
       let runs = 0
-      const run = (store: Kv): Promise<boolean> =>
+      const run = (store: HostedKv): Promise<boolean> =>
         store.oncePerPeriod(`unrecorded ${code}`, AGE, () => void runs++)
       expect(await run(kv)).toBe(true)
       expect(await run(cluster.kv('b'))).toBe(false)

@@ -4,12 +4,12 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`)
 let cluster: TestCluster
 /** Leads the map, and has no replica of the keys. */
-let kv: Kv
+let kv: HostedKv
 
 beforeEach(async () => {
   cluster = await testCluster({

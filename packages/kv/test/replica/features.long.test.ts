@@ -5,14 +5,14 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { Log, put, touch } from '../support/machine.ts'
 
 const HOUR = 3_600_000
-const machineOf = (kv: Kv): ReplicaMachine | undefined => storeOf(kv).replica(0)?.machine
+const machineOf = (kv: HostedKv): ReplicaMachine | undefined => storeOf(kv).replica(0)?.machine
 
 /** Has a host lead the shard. */
 async function lead(cluster: TestCluster, host: string): Promise<void> {

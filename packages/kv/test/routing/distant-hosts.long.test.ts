@@ -6,7 +6,7 @@ import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
-import type { Kv, KvOptions } from '../../src/index.ts'
+import type { HostedKv, KvOptions } from '../../src/index.ts'
 import { hasYielded } from '../../src/placement/ranges/range-transfer.ts'
 import type { RangeTransferContext } from '../../src/placement/ranges/range-transfer.ts'
 import { storeOf } from '../../src/create-kv.ts'
@@ -21,11 +21,15 @@ async function distant(
   ids: readonly string[],
   roundTripMs: number,
   options: Partial<KvOptions> = {},
-): Promise<{ readonly still: StillHosts; readonly kv: Kv; readonly stores: readonly Kv[] }> {
+): Promise<{
+  readonly still: StillHosts
+  readonly kv: HostedKv
+  readonly stores: readonly HostedKv[]
+}> {
   const still = new StillHosts(...ids)
   still.roundTripMs = roundTripMs
   const partitioner = hashRing({ members: FIRST, shards: 1, replicas: 3 })
-  const stores: Kv[] = []
+  const stores: HostedKv[] = []
   for (const id of ids) {
     const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 500 }
     const consensus = raft({ ...timing, priority: id === 'a' ? 2 : 1 })
@@ -33,7 +37,7 @@ async function distant(
   }
   await pass(still.clock, 20_000, 50)
   expect(stores[0]?.replica(0)?.consensus().role).toBe('leader')
-  return { still, kv: stores.at(-1) as Kv, stores }
+  return { still, kv: stores.at(-1) as HostedKv, stores }
 }
 
 test('a write is done that has time for its round trips', async () => {
@@ -59,7 +63,7 @@ test('a read is done whose answer takes longer than an attempt', async () => {
   still.roundTripMs = 2
   const partitioner = hashRing({ members: ['a', 'b'], shards: 1, replicas: 1 })
   const stores = [await still.store('a', { partitioner }), await still.store('b', { partitioner })]
-  const kv = stores.find((store) => store.replica(0) === undefined) as Kv
+  const kv = stores.find((store) => store.replica(0) === undefined) as HostedKv
   await still.run(kv.put('k', 'v'))
   still.roundTripMs = 3_000
   const read = outcomeOf(kv.get('k'))
@@ -121,7 +125,7 @@ test('a replica is replaced whose host reports its failure after more than a sec
   const managed = { mapHosts: ['a'], replaceAfterMs: 10_000, balanceLeaders: false }
   const { still, kv, stores } = await distant([...FIRST, 'd'], 1_100, { managed })
   await still.run(kv.admin.join('d'))
-  await still.run((stores[2] as Kv).close())
+  await still.run((stores[2] as HostedKv).close())
   await pass(still.clock, 120_000, 50)
   expect((await still.run(kv.admin.placement())).shards[0]?.voters).toEqual(['a', 'b', 'd'])
 })
@@ -143,7 +147,7 @@ test.each([
 test('a host keeps its users confirmed where each read of the map takes three seconds', async () => {
   const { still, kv, stores } = await distant([...FIRST, 'd'], 1_000, { managed: {} })
   await still.run(kv.admin.join('d'))
-  await still.run((stores[0] as Kv).admin.changeUsers(ROOT))
+  await still.run((stores[0] as HostedKv).admin.changeUsers(ROOT))
   await pass(still.clock, 30_000, 50)
   for (let look = 0; look < 12; look++) {
     await pass(still.clock, 10_000, 50)
@@ -162,7 +166,7 @@ function ranged(): Partial<KvOptions> {
 test('a move ends whose fence got no answer, although routes take over two seconds', async () => {
   const managed = { mapHosts: ['c'], balanceLeaders: false, ranges: false } as const
   const { still, kv, stores } = await distant([...FIRST, 'd'], 1_100, { ...ranged(), managed })
-  const [a, , c] = stores as [Kv, Kv, Kv]
+  const [a, , c] = stores as [HostedKv, HostedKv, HostedKv]
   await still.run(c.admin.join('d'))
   await still.run(c.admin.move(0, 'c', 'd'))
   while (storeOf(a).routes.route(0).epoch === 1) await pass(still.clock, 50)

@@ -6,7 +6,7 @@ import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 
 const IDS = ['a', 'b', 'c'] as const
 
@@ -14,7 +14,7 @@ const IDS = ['a', 'b', 'c'] as const
 async function started() {
   const hosts = new StillHosts(...IDS)
   const { clock, network } = hosts
-  const stores = new Map<string, Kv>()
+  const stores = new Map<string, HostedKv>()
   for (const id of IDS) {
     const kv = await hosts.store(id, { snapshots: { everyEntries: 8, keepEntries: 0 } })
     stores.set(id, kv)
@@ -24,11 +24,11 @@ async function started() {
   const client = await hosts.run(connect(options))
   const { owners = [] } = (await hosts.run(client.status())).shards[0] ?? {}
   const [nearest = '', other = '', third = ''] = owners
-  const leader = stores.get(other) as Kv
+  const leader = stores.get(other) as HostedKv
   await hosts.run(client.put('first', 'v'))
   await hosts.run(leader.admin.transferLeader(0, other))
   await pass(clock, 100, 25)
-  const own = stores.get(nearest) as Kv
+  const own = stores.get(nearest) as HostedKv
   const stalled = own.replica(0) as Replica
   return { hosts, clock, client, nearest, third, own, stalled, leader }
 }
@@ -176,12 +176,12 @@ test('short follower reads leave a replica that is cut off, until it is back', a
 test('a follower read with too little time sends no others away from a sound leader', async () => {
   const hosts = new StillHosts(...IDS)
   hosts.roundTripMs = 200
-  const stores: Kv[] = []
+  const stores: HostedKv[] = []
   for (const id of IDS) stores.push(await hosts.store(id, { consensus: raft() }))
-  await hosts.run((stores[0] as Kv).put('k', 'v', { timeoutMs: 30_000 }))
+  await hosts.run((stores[0] as HostedKv).put('k', 'v', { timeoutMs: 30_000 }))
   // The group hibernates, so its leader has no lease.
   await pass(hosts.clock, 20_000, 50)
-  const leader = stores.find((kv) => kv.replica(0)?.consensus().role === 'leader') as Kv
+  const leader = stores.find((kv) => kv.replica(0)?.consensus().role === 'leader') as HostedKv
   const read = (timeoutMs: number) =>
     hosts.run(leader.get('k', { consistency: 'follower', timeoutMs }))
   await expect(read(10)).rejects.toMatchObject({ code: 'TIMEOUT' })
@@ -215,9 +215,9 @@ test('an idle watch lets the group hibernate', async () => {
     ...sound,
     create: (init) => sound.create({ ...init, tracer: { ...init.tracer, mark } }),
   }
-  const stores: Kv[] = []
+  const stores: HostedKv[] = []
   for (const id of IDS) stores.push(await hosts.store(id, { consensus }))
-  await hosts.run((stores[0] as Kv).put('first', 'v'))
+  await hosts.run((stores[0] as HostedKv).put('first', 'v'))
   for (const kv of stores) outcomeOf(kv.watch()[Symbol.asyncIterator]().next())
   await pass(hosts.clock, 3_000, 50)
   expect(marks.splice(0)).toContain('raft/hibernation/asleep')

@@ -4,7 +4,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, expect, test } from 'vitest'
-import type { Kv, KvClient } from '../../src/index.ts'
+import type { HostedKv, KvClient } from '../../src/index.ts'
 
 const HOUR = 3_600_000
 const KEYS = Array.from({ length: 20 }, (_, n) => `session/${n}`)
@@ -12,12 +12,12 @@ let cluster: TestCluster | undefined
 
 afterEach(() => cluster?.close())
 
-const put = (kv: Kv, ttlMs: number): Promise<unknown> =>
+const put = (kv: HostedKv, ttlMs: number): Promise<unknown> =>
   kv.batch(KEYS.map((key) => ({ type: 'put', key, value: 'v', ttlMs })))
-const present = async (kv: Kv): Promise<number> =>
+const present = async (kv: HostedKv): Promise<number> =>
   (await kv.getMany(KEYS)).filter((entry) => entry !== undefined).length
 /** Has one host lead all shards. */
-async function lead(kv: Kv, to: string): Promise<void> {
+async function lead(kv: HostedKv, to: string): Promise<void> {
   for (const shard of [0, 1]) {
     if ((await cluster?.leader(shard)) !== to) await kv.admin.transferLeader(shard, to)
     await cluster?.leader(shard)
@@ -52,7 +52,7 @@ test.each([HOUR, -HOUR, 365 * 24 * HOUR])(
 )
 
 /** A store that was down for longer than its 3,000 keys had to live; `before` runs in the evening. */
-async function afterANight(before?: (hosts: TestCluster) => Promise<void>): Promise<Kv> {
+async function afterANight(before?: (hosts: TestCluster) => Promise<void>): Promise<HostedKv> {
   let off = 0
   const hosts = await testCluster({ shards: 1, wallOffsetMs: () => off })
   cluster = hosts

@@ -4,7 +4,7 @@ import { rangeTable } from '@quorate/ring'
 import { pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 
 test('a merged key does not end early at the next leader of the target', async () => {
   const still = new StillHosts('a', 'b')
@@ -13,7 +13,7 @@ test('a merged key does not end early at the next leader of the target', async (
     partitioner: rangeTable({ members: ['a', 'b'], splits: ['m'], replicas: 2 }),
     managed: { mapHosts: ['a'], balanceLeaders: false, ranges: false },
   } as const
-  const handOver = async (from: Kv, to: string): Promise<void> => {
+  const handOver = async (from: HostedKv, to: string): Promise<void> => {
     const replica = from.replica(0)
     if (replica?.consensus().role === 'leader') await still.run(replica.transferLeadership(to))
   }

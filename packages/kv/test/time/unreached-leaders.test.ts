@@ -5,7 +5,7 @@ import type { Host } from '@quorate/runtime'
 import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { readRequest } from '../../src/protocol/wire.ts'
 
@@ -31,7 +31,7 @@ test('keys that no shard serves do not wait for the leader of their source', asy
       }
       return handler(request, from)
     })
-  const start = (id: string): Promise<Kv> => still.store(id, options)
+  const start = (id: string): Promise<HostedKv> => still.store(id, options)
   const [a, b, c] = [await start('a'), await start('b'), await start('c')]
   // It keeps the map, and gets no shard.
   await still.run(a.admin.cordon('a'))

@@ -5,7 +5,7 @@ import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { AskedRouter, ok, refusal } from '../support/asked-router.ts'
 import { Hosts } from '../support/played-hosts.ts'
@@ -26,7 +26,7 @@ test.each(
     const hosts = new StillHosts(...IDS)
     const { clock, network } = hosts
     const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, hibernateAfterMs })
-    const stores = new Map<string, Kv>()
+    const stores = new Map<string, HostedKv>()
     for (const id of IDS) {
       const kv = await hosts.store(id, { consensus })
       stores.set(id, kv)
@@ -38,7 +38,7 @@ test.each(
     await hosts.run(client.put('first', 'v'))
     // The client polls the first of the replicas.
     const [nearest, other] = (await hosts.run(client.status())).shards[0]?.owners ?? []
-    const writer = stores.get(other as string) as Kv
+    const writer = stores.get(other as string) as HostedKv
     const leader = (role === 'leader' ? nearest : other) as string
     await hosts.run(writer.admin.transferLeader(0, leader))
     const events = client.watch()[Symbol.asyncIterator]()

@@ -7,7 +7,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
-import type { Kv, KvEvent } from '../../src/index.ts'
+import type { HostedKv, KvEvent } from '../../src/index.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { encodeMap } from '../../src/routing/routes.ts'
 import { ok } from '../support/asked-router.ts'
@@ -15,7 +15,7 @@ import { bytes } from '../support/machine.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 /** Waits until the store has so many ranges and none is on its way. */
-async function settled(kv: Kv, ranges: number): Promise<void> {
+async function settled(kv: HostedKv, ranges: number): Promise<void> {
   await eventually(async () => {
     const { shards } = await kv.admin.placement()
     const isBusy = shards.some(({ handover, forgetting }) => handover ?? forgetting)
@@ -23,7 +23,7 @@ async function settled(kv: Kv, ranges: number): Promise<void> {
   })
 }
 
-async function tokenOfNow(kv: Kv): Promise<string> {
+async function tokenOfNow(kv: HostedKv): Promise<string> {
   const stop = new AbortController()
   let after = ''
   const onStart = (token: string): void => {
@@ -66,7 +66,7 @@ test.each([
 const KEYS = ['b', 'f', 'j', 'n', 'r', 'v']
 
 /** Splits a range at a random key, or merges the two that meet there. */
-async function splitOrMerge(kv: Kv, starts: Set<string>, random: Random): Promise<void> {
+async function splitOrMerge(kv: HostedKv, starts: Set<string>, random: Random): Promise<void> {
   const [before = '', at = ''] = KEYS.slice(random.below(KEYS.length - 1))
   if (starts.delete(at)) await kv.admin.merge(before)
   else {

@@ -7,7 +7,7 @@ import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import type { Kv } from '../../src/index.ts'
+import type { HostedKv } from '../../src/index.ts'
 import { withoutStreams } from '../support/watch-streams.ts'
 
 /** As for WebSockets. */
@@ -55,8 +55,8 @@ function slowLine(clock: Clock, bytesPerMs: number) {
 /** Writes 20 MB, and reads them by a watch from before. */
 async function expectToCatchUp(
   hosts: StillHosts,
-  kv: Kv,
-  watcher: Pick<Kv, 'watch'>,
+  kv: HostedKv,
+  watcher: Pick<HostedKv, 'watch'>,
 ): Promise<void> {
   const { clock } = hosts
   const first = kv.watch()[Symbol.asyncIterator]().next()
@@ -88,14 +88,14 @@ describe.each([true, false])('with streams: %s', (hasStreams) => {
     const { clock, network } = hosts
     const onLine = slowLine(clock, mbits * 125)
     const partitioner = hashRing({ members: ids, shards: 16, replicas: ids.length })
-    const stores: Kv[] = []
+    const stores: HostedKv[] = []
     for (const id of ids) {
       const kv = await hosts.store(id, { partitioner, consensus })
       stores.push(kv)
       if (!hasStreams) withoutStreams(kv)
       await hosts.run(serveKv({ kv, listener: onLine(network.listener(id)), advertise: id }))
     }
-    const kv = stores[0] as Kv
+    const kv = stores[0] as HostedKv
     const options = { addresses: ids, dialer: network.dialer(), clock, random: createRandom(1) }
     const client = await hosts.run(connect(options))
     await expectToCatchUp(hosts, kv, client)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { silentLogger } from '@quorate/core'
-import type { KvStatus, Placement } from '@quorate/kv'
+import type { KvStatus, ShardMap } from '@quorate/kv'
 import { clientAddresses } from '../../src/cli/options/cluster-file.ts'
 import type { HostEntry } from '../../src/membership/host-table.ts'
 import { isClusterPlan, isHostEntry, mergeHosts } from '../../src/membership/host-table.ts'
@@ -250,7 +250,7 @@ describe('an overview', () => {
       ],
       hosts: { a: 'active', b: 'draining' },
       paused: true,
-    } as unknown as Placement
+    } as unknown as ShardMap
     expect(overviewOf(status, placement)).toMatchObject({
       hosts: [
         { id: 'a', state: 'active', reachable: true, shards: [0], leads: [] },
@@ -268,7 +268,7 @@ describe('an overview', () => {
       const move = to && { id: 1, to, reason: '' }
       const shards = [{ epoch: 1, voters, move }]
       const hosts = { a: 'active', b: 'draining' }
-      const placement = { version: 3, shards, hosts } as unknown as Placement
+      const placement = { version: 3, shards, hosts } as unknown as ShardMap
       return overviewOf(status, placement).hosts[1]?.state
     }
     expect(stateOf(['a', 'b'])).toBe('draining')
@@ -285,7 +285,7 @@ describe('an overview', () => {
       { range, forgetting: 1 },
     ]
     const placement = { shards: held.map((one) => ({ ...one, voters: [] })), hosts: {} }
-    expect(overviewOf(status, placement as unknown as Placement).rangeChanges).toEqual([
+    expect(overviewOf(status, placement as unknown as ShardMap).rangeChanges).toEqual([
       { shard: 0, step: 'split: copying keys to shard 1' },
       { shard: 2, step: 'merge: copying keys to shard 3' },
       { shard: 3, step: 'deleting the keys that have moved' },
@@ -302,7 +302,7 @@ describe('an overview', () => {
       stuck: 'why',
     } as const
     const held = { voters: ['b'], move: { id: 1, to: ['a'], reason: '' } }
-    const placement = { shards: [held, held], hosts: {} } as unknown as Placement
+    const placement = { shards: [held, held], hosts: {} } as unknown as ShardMap
     const busy = { ...status, jobs: [job] }
     expect(overviewOf(busy, placement).jobs).toMatchObject([
       job,
@@ -313,7 +313,7 @@ describe('an overview', () => {
 
   it('has the hosts of the map, also where the status is older than that', () => {
     const placement = { version: 3, shards: [], hosts: { a: 'active', c: 'active' } }
-    const { hosts } = overviewOf(status, placement as unknown as Placement)
+    const { hosts } = overviewOf(status, placement as unknown as ShardMap)
     expect(hosts.map(({ id, reachable }) => [id, reachable])).toEqual([
       ['a', true],
       ['c', false],

@@ -1,6 +1,6 @@
 // Three hosts of one store, each with a server for Redis clients.
 import { createKv } from '@quorate/kv'
-import type { Kv, KvOptions } from '@quorate/kv'
+import type { HostedKv, KvOptions } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import type { KeyHash } from '@quorate/ring'
@@ -15,7 +15,7 @@ const members = ['a', 'b', 'c']
 
 /** A host with its server. */
 export interface ServedHost {
-  readonly kv: Kv
+  readonly kv: HostedKv
   readonly server: RedisServer
 }
 

@@ -2,7 +2,7 @@
 import type { Clock } from '@quorate/core'
 import { responseBudget } from '@quorate/core/internal'
 import { createKv } from '@quorate/kv'
-import type { Kv, KvOptions } from '@quorate/kv'
+import type { HostedKv, KvOptions } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
@@ -13,7 +13,7 @@ import type { RedisOptions, RedisServer } from '../../src/index.ts'
 
 /** A store, and how to close it with its host. */
 export interface TestStore extends AsyncDisposable {
-  readonly kv: Kv
+  readonly kv: HostedKv
 }
 
 /** Opens a store of one host with a few shards. */
@@ -63,10 +63,10 @@ export async function openServer(options: RedisOptions = {}): Promise<TestServer
 }
 
 /** A store some of whose calls are others. */
-export function changed(kv: Kv, calls: Partial<Record<keyof Kv, unknown>>): Kv {
+export function changed(kv: HostedKv, calls: Partial<Record<keyof HostedKv, unknown>>): HostedKv {
   return new Proxy(kv, {
     get(target, name) {
-      if (Object.hasOwn(calls, name)) return calls[name as keyof Kv]
+      if (Object.hasOwn(calls, name)) return calls[name as keyof HostedKv]
       const own = Reflect.get(target, name, target) as unknown
       return typeof own === 'function' ? own.bind(target) : own
     },

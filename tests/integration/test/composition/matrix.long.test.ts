@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
@@ -21,7 +21,7 @@ eachComposition((name, parts) => {
     const partitioner = hashRing({ members: IDS, shards: 4, replicas: 3 })
     const open: { close(): Promise<void> }[] = []
     const hosts: Host[] = []
-    const start = async (id: string): Promise<Kv> => {
+    const start = async (id: string): Promise<HostedKv> => {
       const host = await createHost({
         id,
         transport: network.transport(id),
@@ -41,7 +41,7 @@ eachComposition((name, parts) => {
       dialer: network.dialer(),
     })
     return {
-      store: store as Kv,
+      store: store as HostedKv,
       other,
       async close() {
         await other.close()

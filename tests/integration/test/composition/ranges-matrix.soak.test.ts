@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { HostStorage } from '@quorate/core'
-import type { Kv, KvClient, KvServer } from '@quorate/kv'
+import type { HostedKv, KvClient, KvServer } from '@quorate/kv'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
@@ -18,7 +18,7 @@ const ROUNDS = Number(process.env.KV_RANGE_ROUNDS ?? 5)
 interface Running {
   readonly storage: HostStorage
   readonly host: Host
-  readonly kv: Kv
+  readonly kv: HostedKv
   readonly server: KvServer
 }
 

@@ -4,7 +4,7 @@ import { connectStore, createCluster, defineStore, hostStore, serveStores } from
 import { decodeUtf8 } from '@quorate/core'
 import type { ClientDialer, ConsensusFactory } from '@quorate/core'
 import { connect, createKv, serveKv } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { serveLog } from '@quorate/log'
 import type { Log } from '@quorate/log'
 import { paxos } from '@quorate/paxos'
@@ -66,7 +66,7 @@ function openKv({ host, consensus }: Start): ReturnType<typeof createKv> {
 }
 
 /** Writes the keys at the first call, and afterwards reads the size of a value at any replica. */
-function readOf(kv: Pick<Kv, 'get' | 'put'>): Add {
+function readOf(kv: Pick<HostedKv, 'get' | 'put'>): Add {
   return async (text) => {
     if (text !== 'first') {
       const key = text === 'large' ? text : 'small'

@@ -1,7 +1,7 @@
 // A group sleeps, and the replica that leads it is lost while its host goes on: no follower misses it until
 // a follower is asked for something, whatever that is, and then the group has another leader soon.
 import type { ConsensusFactory, Replica } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -21,7 +21,7 @@ const algorithms: readonly [string, ConsensusFactory, Promises | undefined][] = 
 ]
 
 /** Asks the store of a host whose replica follows; what comes of the request itself does not matter. */
-const requests: readonly [string, (kv: Kv) => Promise<unknown> | undefined][] = [
+const requests: readonly [string, (kv: HostedKv) => Promise<unknown> | undefined][] = [
   [
     'a change of membership',
     (kv) => kv.replica(0)?.changeMembership({ voters: ['a', 'b'], learners: ['c'] }),
@@ -37,11 +37,11 @@ interface Sleeping {
   /** The leader that has lost its replica. */
   readonly lost: string
   /** The store of a host whose replica follows. */
-  readonly follower: Kv
+  readonly follower: HostedKv
 }
 
 async function sleeping(consensus: ConsensusFactory, promises?: Promises): Promise<Sleeping> {
-  const stores = new Map<string, Kv>()
+  const stores = new Map<string, HostedKv>()
   const partitioner = hashRing({ members: HOSTS, shards: 1, replicas: 3 })
   const cluster = await simCluster({
     seed: 7,
@@ -64,7 +64,7 @@ async function sleeping(consensus: ConsensusFactory, promises?: Promises): Promi
   const replica = cluster.host(lost)?.replica(GROUP)
   cluster.enter(lost, () => void replica?.close({ signal }).catch(cluster.fail))
   await cluster.run(cluster.nowMs + 2_000)
-  const follower = stores.get(HOSTS.find((id) => id !== lost) as string) as Kv
+  const follower = stores.get(HOSTS.find((id) => id !== lost) as string) as HostedKv
   return { cluster, lost, follower }
 }
 

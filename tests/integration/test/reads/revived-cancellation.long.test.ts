@@ -1,7 +1,7 @@
 // A leader of Paxos answers reads before a quorum has accepted its log. An entry that only an earlier leader has can
 // therefore still be decided, such as the cancellation of a move, which makes the new host delete its replica.
 import type { NodeId, Replica } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
@@ -19,9 +19,9 @@ test('a cancellation that a later leader of the map decides deletes no voter', a
   const still = new StillHosts(...ids)
   const losses: Losses = { entries: false }
   const options = { partitioner, managed, consensus: lossyPaxos('kv-map', losses) }
-  const stores = new Map<NodeId, Kv>()
+  const stores = new Map<NodeId, HostedKv>()
   for (const id of ids) stores.set(id, await still.store(id, options))
-  const kv = stores.get('b') as Kv
+  const kv = stores.get('b') as HostedKv
   const hostOf = (id: NodeId): Host => still.hosts.get(id) as Host
   const mapOf = (id: NodeId): Replica => hostOf(id).replica('kv-map') as Replica
   const leaders = (): NodeId[] => mapHosts.filter((id) => mapOf(id).consensus().role === 'leader')

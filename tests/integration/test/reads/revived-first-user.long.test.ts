@@ -1,7 +1,7 @@
 // The first user can stay in the log of one leader of the map while reads show no users, and be decided much later.
 // A host that has promised to check its clients has to keep that promise for as long.
 import type { NodeId, Replica } from '@quorate/core'
-import type { Kv, KvUserChange } from '@quorate/kv'
+import type { HostedKv, KvUserChange } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass } from '@quorate/test-support/time/turns'
@@ -22,9 +22,9 @@ test('a host that is cut off checks its clients after a first user that is decid
   const still = new StillHosts(...mapHosts, 'd')
   const losses: Losses = { entries: false }
   const options = { partitioner, managed: { mapHosts }, consensus: lossyPaxos('kv-map', losses) }
-  const stores = new Map<NodeId, Kv>()
+  const stores = new Map<NodeId, HostedKv>()
   for (const id of [...mapHosts, 'd']) stores.set(id, await still.store(id, options))
-  const kvOf = (id: NodeId): Kv => stores.get(id) as Kv
+  const kvOf = (id: NodeId): HostedKv => stores.get(id) as HostedKv
   const mapOf = (id: NodeId): Replica => still.hosts.get(id)?.replica('kv-map') as Replica
   const leader = (except?: NodeId): NodeId =>
     mapHosts.find((id) => id !== except && mapOf(id).consensus().role === 'leader') as NodeId

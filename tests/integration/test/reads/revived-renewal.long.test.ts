@@ -1,7 +1,7 @@
 // A leader of Paxos answers reads before a quorum has accepted its log. A renewal that only an earlier leader has can
 // therefore still be decided, and would bring back a key that a linearizable read has reported as expired.
 import type { NodeId, Replica } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
@@ -15,15 +15,15 @@ async function start(): Promise<{
   readonly still: StillHosts
   readonly losses: Losses
   readonly wait: (ms: number) => Promise<void>
-  readonly kvOf: (id: NodeId) => Kv
+  readonly kvOf: (id: NodeId) => HostedKv
   readonly leader: (except?: NodeId) => NodeId
 }> {
   const still = new StillHosts(...ids)
   const losses: Losses = { entries: false }
   const consensus = lossyPaxos('kv-0', losses)
-  const stores = new Map<NodeId, Kv>()
+  const stores = new Map<NodeId, HostedKv>()
   for (const id of ids) stores.set(id, await still.store(id, { consensus }))
-  const kvOf = (id: NodeId): Kv => stores.get(id) as Kv
+  const kvOf = (id: NodeId): HostedKv => stores.get(id) as HostedKv
   const leads = (id: NodeId): boolean =>
     (kvOf(id).replica(0) as Replica).consensus().role === 'leader'
   const leader = (except?: NodeId): NodeId => ids.find((id) => id !== except && leads(id)) as NodeId

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { memoryStorage } from '@quorate/storage-memory'
 import { openStore, recoverStore, recoveryReport } from 'quorate'
@@ -48,7 +48,7 @@ async function hostsOf(common: Partial<StoreOptions>) {
 }
 
 /** The voters of each range, or `busy`, sorted. */
-async function layoutOf(kv: Kv): Promise<string[]> {
+async function layoutOf(kv: HostedKv): Promise<string[]> {
   const { shards } = await kv.admin.placement()
   return shards
     .flatMap(({ range, voters, move, handover, forgetting }) =>
@@ -57,7 +57,7 @@ async function layoutOf(kv: Kv): Promise<string[]> {
     .sort()
 }
 
-const fill = (kv: Kv) =>
+const fill = (kv: HostedKv) =>
   kv.batch(KEYS.map((key) => ({ type: 'put', key, value: key.padEnd(1_000) })))
 
 test.each([

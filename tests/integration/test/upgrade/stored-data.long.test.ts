@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { hasReleases } from '../../../../scripts/release/releases.mjs'
@@ -20,7 +20,7 @@ interface Blobs {
 
 /** The exports of either build that this test uses. */
 interface Library {
-  openStore(options: object): Promise<{ host: unknown; kv: Kv; close(): Promise<void> }>
+  openStore(options: object): Promise<{ host: unknown; kv: HostedKv; close(): Promise<void> }>
   paxos(): unknown
   createBlobs(options: object): Promise<Blobs>
 }
@@ -42,7 +42,7 @@ async function withStore<T>(
   library: Library,
   directory: string,
   state: string,
-  use: (kv: Kv, blobs: Blobs) => Promise<T>,
+  use: (kv: HostedKv, blobs: Blobs) => Promise<T>,
 ): Promise<T> {
   const database = state === 'disk' ? new ClassicLevel(join(directory, 'level')) : undefined
   const open: { close(): Promise<void> }[] = database ? [database] : []
@@ -64,7 +64,7 @@ async function withStore<T>(
   }
 }
 
-async function items(kv: Kv): Promise<unknown[]> {
+async function items(kv: HostedKv): Promise<unknown[]> {
   const found = []
   for await (const entry of kv.scan({ prefix: 'item/' }))
     found.push([entry.keyText(), entry.text(), entry.version])

@@ -1,6 +1,6 @@
 // Stops a coordinating host at a chosen step of a commit.
 import { storeOf } from '../../../../packages/kv/src/create-kv.ts'
-import type { Kv } from '../../../../packages/kv/src/index.ts'
+import type { HostedKv } from '../../../../packages/kv/src/index.ts'
 import type { Forward } from '../../../../packages/kv/src/protocol/wire.ts'
 
 /** Before a `next` step, only some shards have received the phase. `outcome` is the response to the decide. */
@@ -16,7 +16,7 @@ export const COORDINATOR_STEPS = [
 export type CoordinatorStep = (typeof COORDINATOR_STEPS)[number]
 
 /** Calls `stops` before each step. Once it returns `true`, the host sends nothing more for that commit. */
-export function stopCoordinator(kv: Kv, stops: (step: CoordinatorStep) => boolean): void {
+export function stopCoordinator(kv: HostedKv, stops: (step: CoordinatorStep) => boolean): void {
   const { coordinator } = storeOf(kv)
   const coordinate = coordinator.coordinate.bind(coordinator)
   coordinator.coordinate = (request, timeoutMs, send, respond, onEnd) => {

@@ -3,7 +3,7 @@ import { rangeTable } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass, tracked } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 import { storeOf } from '../../../src/create-kv.ts'
 
 test('two former leaders do not redirect a call to each other for ever', async () => {
@@ -18,7 +18,7 @@ test('two former leaders do not redirect a call to each other for ever', async (
     balanceLeaders: false,
     ranges: false,
   } as const
-  const start = (id: string): Promise<Kv> => still.store(id, { partitioner, managed })
+  const start = (id: string): Promise<HostedKv> => still.store(id, { partitioner, managed })
   const { admin } = await start('e')
   const [a, b, c] = [await start('a'), await start('b'), await start('c'), await start('d')]
   await still.run(admin.pause())

@@ -6,19 +6,19 @@ import { hashRing, rangeTable } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 
 test('a host is drained although leadership returns to it by its priority', async () => {
   const still = new StillHosts('a', 'b', 'c', 'd')
   const partitioner = hashRing({ members: ['a', 'b', 'c'], shards: 1, replicas: 3 })
   const managed = { balanceLeaders: false }
-  const stores: Kv[] = []
+  const stores: HostedKv[] = []
   for (const id of ['a', 'b', 'c', 'd']) {
     const timing = { electionTimeoutMs: 300, heartbeatIntervalMs: 100 }
     const consensus = raft({ ...timing, priority: id === 'a' ? 2 : 1 })
     stores.push(await still.store(id, { partitioner, managed, consensus }))
   }
-  const { admin } = stores[1] as Kv
+  const { admin } = stores[1] as HostedKv
   await still.run(admin.join('d'))
   await still.run(admin.drain('a'))
   await pass(still.clock, 20_000, 50)

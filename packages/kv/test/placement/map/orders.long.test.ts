@@ -5,7 +5,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
-import type { Kv, KvAdmin, OrderOptions, ShardMap } from '../../../src/index.ts'
+import type { HostedKv, KvAdmin, OrderOptions, ShardMap } from '../../../src/index.ts'
 
 describe('an admin command', () => {
   let cluster: TestCluster
@@ -23,7 +23,7 @@ describe('an admin command', () => {
     cluster.hosts.get(id)?.host.replica('kv-map')?.consensus().role === 'leader'
 
   /** Starts a cluster that can partition the leader between a command and its response. */
-  const open = async (ranged = false): Promise<Kv> => {
+  const open = async (ranged = false): Promise<HostedKv> => {
     toLose = 0
     lost = 0
     const partitioner = rangeTable({ members: ['a', 'b', 'c'], splits: ['m'], replicas: 3 })
@@ -72,7 +72,7 @@ describe('an admin command', () => {
     expect(lost).toBe(before + 1)
   }
   const until = async (
-    kv: Pick<Kv, 'admin'>,
+    kv: Pick<HostedKv, 'admin'>,
     enough: (placement: ShardMap) => boolean,
   ): Promise<ShardMap> => {
     return eventually(() => kv.admin.placement(), enough)

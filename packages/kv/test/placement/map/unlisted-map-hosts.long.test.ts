@@ -3,7 +3,7 @@ import { hashRing, rangeTable } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 import { ROOT } from '../../support/users.ts'
 
 test.each([
@@ -17,9 +17,9 @@ test.each([
   const still = new StillHosts(...ids)
   const partitioner = hashRing({ members, shards: 1, replicas: 4 })
   const managed = { mapHosts, intervalMs: 200, replaceAfterMs: 2_000, balanceLeaders: false }
-  const stores = new Map<string, Kv>()
+  const stores = new Map<string, HostedKv>()
   for (const id of ids) stores.set(id, await still.store(id, { partitioner, managed }))
-  const { admin } = stores.get('c') as Kv
+  const { admin } = stores.get('c') as HostedKv
   await pass(still.clock, cutAtMs, 25)
   still.network.cut(failed)
   await pass(still.clock, 8_000, 25)
@@ -36,10 +36,10 @@ test.each([false, true])(
     const still = new StillHosts(...members, 'x', 'y')
     const partitioner = hashRing({ members, shards: 1, replicas: 5 })
     const managed = { mapHosts, intervalMs: 200, balanceLeaders: false }
-    const stores = new Map<string, Kv>()
+    const stores = new Map<string, HostedKv>()
     for (const id of [...members, 'x', 'y'])
       stores.set(id, await still.store(id, { partitioner, managed }))
-    const { admin } = stores.get('c') as Kv
+    const { admin } = stores.get('c') as HostedKv
     await still.run(admin.pause())
     if (hasUsers) await still.run(admin.changeUsers(ROOT))
     for (const id of ['x', 'y']) still.network.cut(id)
@@ -54,8 +54,8 @@ test.each([false, true])(
 
 interface Started {
   readonly still: StillHosts
-  readonly admin: Kv['admin']
-  readonly stores: ReadonlyMap<string, Kv>
+  readonly admin: HostedKv['admin']
+  readonly stores: ReadonlyMap<string, HostedKv>
 }
 
 /** Creates a store with paused moves, and cuts off the hosts that are `down`; each letter is a host. */
@@ -73,9 +73,9 @@ async function started(
   still.roundTripMs = roundTripMs
   const partitioner = hashRing({ members, shards: 1, replicas: 3 })
   const managed = { mapHosts, intervalMs, balanceLeaders: false }
-  const stores = new Map<string, Kv>()
+  const stores = new Map<string, HostedKv>()
   for (const id of ids) stores.set(id, await still.store(id, { partitioner, managed }))
-  const { admin } = stores.get('a') as Kv
+  const { admin } = stores.get('a') as HostedKv
   await still.run(admin.pause())
   for (const id of down) still.network.cut(id)
   return { still, admin, stores }
@@ -103,7 +103,7 @@ test('the map moves off a single such host', async () => {
 
 test('such a host that gives no promise to check its clients is replaced', async () => {
   const { still, admin, stores } = await started('abcde', 'abcxy', '', 200)
-  const x = stores.get('x') as Kv
+  const x = stores.get('x') as HostedKv
   await still.run(admin.changeUsers(ROOT))
   still.network.cut('y')
   await still.run(admin.drain('y'))

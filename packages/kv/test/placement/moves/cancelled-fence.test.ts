@@ -8,7 +8,7 @@ import { Gate } from '@quorate/test-support/time/gate'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 
 const ids = ['a', 'b', 'c', 'd', 'e']
 const managed = {
@@ -18,7 +18,7 @@ const managed = {
   ranges: false,
 } as const
 let still: StillHosts
-let kv: Kv
+let kv: HostedKv
 
 /** Starts a paused store of one shard, whose map is led by a. */
 async function start(voters: readonly string[]): Promise<void> {

@@ -5,7 +5,7 @@ import { pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { kvLimits } from '../../../src/index.ts'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 
 test('is removed after its sessions, also where ranges are changed only by hand', async () => {
   const still = new StillHosts('a')
@@ -49,7 +49,7 @@ test('has no keys without the map, although a host has missed the merge', async 
     partitioner: rangeTable({ members: ['b'], splits: [], replicas: 1 }),
     managed: { intervalMs: 10_000, replaceAfterMs: 3_600_000, ranges: false, mapHosts },
   } as const
-  const start = (id: string): Promise<Kv> => still.store(id, options)
+  const start = (id: string): Promise<HostedKv> => still.store(id, options)
   const patient = { timeoutMs: 40_000 }
   const [a, c, d, b] = [await start('a'), await start('c'), await start('d'), await start('b')]
   await still.run(b.put('z', 'v', patient))

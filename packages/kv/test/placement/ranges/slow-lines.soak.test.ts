@@ -9,7 +9,7 @@ import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass, tracked } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
 import { kvLimits } from '../../../src/index.ts'
-import type { Kv, ShardMap } from '../../../src/index.ts'
+import type { HostedKv, ShardMap } from '../../../src/index.ts'
 import { decodeCommand } from '../../../src/machine/command.ts'
 import { readRequest } from '../../../src/protocol/wire.ts'
 import { storeOf } from '../../../src/create-kv.ts'
@@ -166,7 +166,7 @@ describe('the administration of a host, with a map that takes three seconds', ()
   /** Host b once it has the map, which has changed just now. `line.losses` whole maps get no answer. */
   async function afterChange(): Promise<{
     readonly still: StillHosts
-    readonly b: Kv
+    readonly b: HostedKv
     readonly line: { losses: number }
   }> {
     const still = new StillHosts('a', 'b')

@@ -6,12 +6,16 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 import { decodeCommand } from '../../../src/machine/command.ts'
 import { readRequest } from '../../../src/protocol/wire.ts'
 
 /** Moves the only replica of each shard to a host, where it stays. */
-async function place(kv: Kv, partitioner: Partitioner, hosts: readonly string[]): Promise<void> {
+async function place(
+  kv: HostedKv,
+  partitioner: Partitioner,
+  hosts: readonly string[],
+): Promise<void> {
   await kv.admin.pause()
   for (const [shard, to] of hosts.entries()) {
     const [from = ''] = partitioner.owners(shard)

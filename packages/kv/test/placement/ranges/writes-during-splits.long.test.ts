@@ -5,11 +5,11 @@ import { rangeTable } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 import { storeOf } from '../../../src/create-kv.ts'
 
 /** A store of one range on host `a`. */
-function oneRange(still: StillHosts, moveBytesPerSecond?: number): Promise<Kv> {
+function oneRange(still: StillHosts, moveBytesPerSecond?: number): Promise<HostedKv> {
   const partitioner = rangeTable({ members: ['a'], splits: [], replicas: 1 })
   const managed = { intervalMs: 20, ranges: false, moveBytesPerSecond } as const
   return still.store('a', { partitioner, managed })
@@ -25,7 +25,7 @@ async function until({ clock }: StillHosts, isSo: () => boolean | Promise<boolea
 }
 
 /** Writes after the last look at the range: that is copied only when no shard serves the keys. */
-function beforeYield(kv: Kv, write: () => Promise<unknown>): void {
+function beforeYield(kv: HostedKv, write: () => Promise<unknown>): void {
   const { router } = storeOf(kv)
   const propose = router.propose.bind(router)
   router.propose = async (command, ...rest) => {
@@ -34,8 +34,9 @@ function beforeYield(kv: Kv, write: () => Promise<unknown>): void {
   }
 }
 
-const hasYielded = (kv: Kv): boolean => storeOf(kv).replica(0)?.machine.range?.end !== undefined
-const keysOfNewShard = (kv: Kv): number => storeOf(kv).replica(1)?.machine.info().keys ?? 0
+const hasYielded = (kv: HostedKv): boolean =>
+  storeOf(kv).replica(0)?.machine.range?.end !== undefined
+const keysOfNewShard = (kv: HostedKv): number => storeOf(kv).replica(1)?.machine.info().keys ?? 0
 
 test('a put does not wait for moveBytesPerSecond while no shard serves its key', async () => {
   const still = new StillHosts('a')
@@ -80,17 +81,17 @@ describe('a split ends, and the other keys are served, where thousands are delet
   const DELETED = 6_000
   const value = 'v'.repeat(100)
 
-  async function fill(kv: Kv): Promise<void> {
+  async function fill(kv: HostedKv): Promise<void> {
     for (let at = 0; at < keys.length; at += 2_500)
       await kv.batch(keys.slice(at, at + 2_500).map((key) => ({ type: 'put', key, value })))
   }
 
-  async function deleteMost(kv: Kv): Promise<void> {
+  async function deleteMost(kv: HostedKv): Promise<void> {
     for (let at = 0; at < DELETED; at += 2_000)
       await kv.batch(keys.slice(at, at + 2_000).map((key) => ({ type: 'delete', key })))
   }
 
-  async function checkEnd(still: StillHosts, kv: Kv): Promise<void> {
+  async function checkEnd(still: StillHosts, kv: HostedKv): Promise<void> {
     await until(still, async () => !(await still.run(kv.admin.placement())).shards.some(isBusy))
     expect(keysOfNewShard(kv)).toBe(keys.length - DELETED)
     const found = await still.run(kv.getMany(keys))

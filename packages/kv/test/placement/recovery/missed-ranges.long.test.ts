@@ -5,7 +5,7 @@ import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import type { Kv } from '../../../src/index.ts'
+import type { HostedKv } from '../../../src/index.ts'
 
 const members = ['a', 'b', 'c']
 const managed = { mapHosts: ['c'], intervalMs: 20, balanceLeaders: false, ranges: false } as const
@@ -15,12 +15,12 @@ function clusterOf(...splits: string[]): Promise<TestCluster> {
   return testCluster({ spare: ['d'], kv: { partitioner, managed } })
 }
 
-async function rests(kv: Kv): Promise<void> {
+async function rests(kv: HostedKv): Promise<void> {
   await eventually(async () => !(await kv.admin.placement()).shards.some(isBusy))
 }
 
 /** Makes the replica of a, which is down, the whole group of a shard; resolves with the store of a. */
-async function recover(cluster: TestCluster, shard: number): Promise<Kv> {
+async function recover(cluster: TestCluster, shard: number): Promise<HostedKv> {
   for (const id of ['b', 'c']) await cluster.kill(id)
   for (const id of ['b', 'c']) await cluster.loseGroup(id, `kv-${shard}`)
   await cluster.recover('a', `kv-${shard}`)
@@ -33,8 +33,8 @@ async function recover(cluster: TestCluster, shard: number): Promise<Kv> {
 async function miss(
   cluster: TestCluster,
   shard: number,
-  change: (kv: Kv) => Promise<void>,
-): Promise<Kv> {
+  change: (kv: HostedKv) => Promise<void>,
+): Promise<HostedKv> {
   for (const key of ['k', 'z']) {
     await cluster.kv('c').put(key, 'old')
     await cluster.kv('a').get(key, { consistency: 'follower' })
@@ -48,13 +48,13 @@ async function miss(
   return kv
 }
 
-async function backupOf(kv: Kv): Promise<Uint8Array[]> {
+async function backupOf(kv: HostedKv): Promise<Uint8Array[]> {
   const chunks: Uint8Array[] = []
   for await (const chunk of kv.backup({ timeoutMs: 5_000 })) chunks.push(chunk)
   return chunks
 }
 
-async function valuesOf(entries: ReturnType<Kv['scan']>): Promise<string[]> {
+async function valuesOf(entries: ReturnType<HostedKv['scan']>): Promise<string[]> {
   const values: string[] = []
   for await (const entry of entries) values.push(entry.text())
   return values

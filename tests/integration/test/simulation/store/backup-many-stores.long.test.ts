@@ -1,7 +1,7 @@
 // A remote backup of more custom stores than it has attempts, while a host fails.
 import { defineStore, hostStore } from '@quorate/cluster'
 import { inspectBackup } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { expect, test } from 'vitest'
 import { MEMBERS, inWorld } from './reshard-world.ts'
 
@@ -16,7 +16,7 @@ const STORES = Array.from({ length: 10 }, (_, at) =>
 
 test.each(MEMBERS)('a backup of ten stores survives the failure of %s', (failing) => {
   const calls: (() => Promise<number>)[] = []
-  const onStart = (kv: Kv): void => {
+  const onStart = (kv: HostedKv): void => {
     for (const store of STORES.map((definition) => hostStore(kv.cluster, definition)))
       if (kv.host === 'h1') calls.push(() => store.key('k', { timeoutMs: 60_000 }).add())
   }

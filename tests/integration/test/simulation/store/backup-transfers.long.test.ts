@@ -2,7 +2,7 @@
 // restore the total that the cluster has always had. SOAK_SEED sets the first seed.
 import { defineStore, hostStore, withTasks } from '@quorate/cluster'
 import { createRandom, isQuorateError } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { expect, test } from 'vitest'
 import { sampled } from '../sample.ts'
 import { MEMBERS, inWorld } from './reshard-world.ts'
@@ -22,7 +22,7 @@ const vault = defineStore({
   queries: { cents: (state) => state.cents },
 })
 
-function openBank(kv: Kv, shards: number, version: number) {
+function openBank(kv: HostedKv, shards: number, version: number) {
   const accounts = defineStore({
     name: 'accounts',
     shards,
@@ -71,7 +71,7 @@ async function takeBackups(seed: number): Promise<Uint8Array[][]> {
   const random = createRandom(seed)
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)]!
   const [banks, upgraded] = [new Map<string, Bank>(), new Set<string>()]
-  const onStart = (kv: Kv): void =>
+  const onStart = (kv: HostedKv): void =>
     void banks.set(kv.host, openBank(kv, 3, upgraded.has(kv.host) ? 2 : 1))
   const backups: Uint8Array[][] = []
   await inWorld(
@@ -136,7 +136,8 @@ async function takeBackups(seed: number): Promise<Uint8Array[][]> {
 test.each(SEEDS)('every backup restores the right total (SOAK_SEED=%i)', async (seed) => {
   for (const [at, chunks] of (await takeBackups(seed)).entries()) {
     let bank!: Bank
-    const onStart = (kv: Kv): void => void (bank = openBank(kv, [3, 2, 5][(seed + at) % 3]!, 2))
+    const onStart = (kv: HostedKv): void =>
+      void (bank = openBank(kv, [3, 2, 5][(seed + at) % 3]!, 2))
     const databases = drawDatabases(seed + at, ['h1'])
     await inWorld({ seed, members: ['h1'], shards: 1, onStart, databases }, async (world) => {
       await bank.kv.restore(async function* () {

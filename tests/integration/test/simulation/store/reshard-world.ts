@@ -2,7 +2,7 @@
 import { createRandom } from '@quorate/core'
 import type { ClientDialer, NodeId } from '@quorate/core'
 import { connect } from '@quorate/kv'
-import type { ConnectOptions, Kv, KvClient, KvOptions } from '@quorate/kv'
+import type { ConnectOptions, HostedKv, KvClient, KvOptions } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
 import { storeOf } from '@quorate/test-support/kv/internals'
 import type { TransferStep } from '@quorate/test-support/kv/internals'
@@ -87,7 +87,7 @@ export class World {
     this.cluster = store.cluster
   }
 
-  intercept(kv: Kv): void {
+  intercept(kv: HostedKv): void {
     const { router } = storeOf(kv)
     const propose = router.propose.bind(router)
     router.propose = async (step, route, options) => {
@@ -109,8 +109,8 @@ export class World {
     })
   }
 
-  kv(id: NodeId = 'h1'): Kv {
-    return this.#store.kv(id) as Kv
+  kv(id: NodeId = 'h1'): HostedKv {
+    return this.#store.kv(id) as HostedKv
   }
 
   client(
@@ -151,7 +151,7 @@ export class World {
   }
 
   untilResharded(shards: number): Promise<void> {
-    const isDone = (kv: Kv): boolean => {
+    const isDone = (kv: HostedKv): boolean => {
       const store = storeOf(kv)
       const { routes } = store
       const isCleared = store
@@ -192,7 +192,7 @@ export function keysOf(count: number, prefix = 'k'): string[] {
 }
 
 export async function putAll(
-  kv: Pick<Kv, 'batch'>,
+  kv: Pick<HostedKv, 'batch'>,
   keys: readonly string[],
   value: string,
 ): Promise<number[]> {
@@ -201,7 +201,7 @@ export async function putAll(
 }
 
 /** The first key with a prefix that is in a shard now. */
-export function keyIn(kv: Pick<Kv, 'shardOf'>, shard: number, prefix = 'k'): string {
+export function keyIn(kv: Pick<HostedKv, 'shardOf'>, shard: number, prefix = 'k'): string {
   return keysOf(999, prefix).find((key) => kv.shardOf(key) === shard) as string
 }
 

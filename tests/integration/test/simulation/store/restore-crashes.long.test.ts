@@ -3,7 +3,7 @@
 import { defineStore, hostStore } from '@quorate/cluster'
 import { whileClosed } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
-import type { BackupSource, Kv } from '@quorate/kv'
+import type { BackupSource, HostedKv } from '@quorate/kv'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../../../../packages/kv/src/create-kv.ts'
 import { MEMBERS, inWorld } from './reshard-world.ts'
@@ -30,7 +30,7 @@ const counters = defineStore({
   queries: { get: (record) => record.count },
 })
 
-function open(kv: Kv) {
+function open(kv: HostedKv) {
   return { kv, counters: hostStore(kv.cluster, counters) }
 }
 
@@ -41,7 +41,7 @@ function inCluster(
   run: (on: (host: string) => App, world: World) => Promise<void>,
 ): Promise<unknown> {
   const apps = new Map<string, App>()
-  const onStart = (kv: Kv): void => void apps.set(kv.host, open(kv))
+  const onStart = (kv: HostedKv): void => void apps.set(kv.host, open(kv))
   return inWorld({ seed, shards: 2, onStart, databases: drawDatabases(seed, MEMBERS) }, (world) =>
     run((host) => apps.get(host)!, world),
   )
@@ -75,7 +75,7 @@ async function readAll({ kv, counters: store }: App): Promise<string[]> {
 }
 
 /** Calls `hook` before each administrative request or write of a host, with the start of the request. */
-function beforeRequests(kv: Kv, hook: (request: string) => unknown): void {
+function beforeRequests(kv: HostedKv, hook: (request: string) => unknown): void {
   const { router } = storeOf(kv)
   const [admin, transact] = [router.admin.bind(router), router.transact.bind(router)]
   vi.spyOn(router, 'admin').mockImplementation(async (...call) => {
@@ -89,7 +89,7 @@ function beforeRequests(kv: Kv, hook: (request: string) => unknown): void {
 }
 
 /** Makes the restore fail once it has written everything, before it opens the store. */
-async function interrupt({ kv }: App, ...restore: Parameters<Kv['restore']>): Promise<void> {
+async function interrupt({ kv }: App, ...restore: Parameters<HostedKv['restore']>): Promise<void> {
   let isArmed = true
   beforeRequests(kv, (request) => {
     if (isArmed && request.includes('"written"')) throw new Error('interrupted')

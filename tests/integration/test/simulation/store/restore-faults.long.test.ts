@@ -2,7 +2,7 @@
 import { defineStore, hostStore } from '@quorate/cluster'
 import type { RestoreChange } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
-import type { BackupSource, Kv, KvClient } from '@quorate/kv'
+import type { BackupSource, HostedKv, KvClient } from '@quorate/kv'
 import { storeOf } from '@quorate/test-support/kv/internals'
 import { expect, test, vi } from 'vitest'
 import { MEMBERS, inWorld, keysOf, putAll } from './reshard-world.ts'
@@ -22,12 +22,12 @@ const counters = defineStore({
   queries: { get: (record) => record.count },
 })
 
-function open(kv: Kv) {
+function open(kv: HostedKv) {
   return hostStore(kv.cluster, counters)
 }
 
 const stores = new Map<string, ReturnType<typeof open>>()
-const onStart = (kv: Kv): void => void stores.set(kv.host, open(kv))
+const onStart = (kv: HostedKv): void => void stores.set(kv.host, open(kv))
 
 /** The first step of a restore. */
 function closing(section: string): RestoreChange {
@@ -50,7 +50,7 @@ await inWorld({}, async (world) => {
 })
 
 /** Calls `hook` before each write of keys. */
-function beforeWrites(kv: Kv, hook: (count: number) => unknown): () => void {
+function beforeWrites(kv: HostedKv, hook: (count: number) => unknown): () => void {
   const { router } = storeOf(kv)
   const transact = router.transact.bind(router)
   let count = 0
@@ -62,7 +62,7 @@ function beforeWrites(kv: Kv, hook: (count: number) => unknown): () => void {
 }
 
 /** Leaves a part of the keys behind. */
-async function interrupt(kv: Kv): Promise<void> {
+async function interrupt(kv: HostedKv): Promise<void> {
   const stop = beforeWrites(kv, (count) => {
     if (count > 2) throw new Error('interrupted')
   })

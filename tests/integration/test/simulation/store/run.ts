@@ -2,7 +2,7 @@
 // come to rest as its map says, and then what clients saw is judged.
 import type { ConsensusFactory, Logger, NodeId } from '@quorate/core'
 import { isQuorateError, silentLogger } from '@quorate/core'
-import type { Kv, KvClient, KvWatch, KvWatchOptions, ShardMap } from '@quorate/kv'
+import type { HostedKv, KvClient, KvWatch, KvWatchOptions, ShardMap } from '@quorate/kv'
 import { drawDatabases } from './simulated-database.ts'
 import { SimKvClients, dial } from './clients.ts'
 import type { OperationCounts } from './clients.ts'
@@ -475,7 +475,7 @@ class Run {
     cluster.enter(id, () => this.#inBackground(this.#ask(kv, order)))
   }
 
-  async #ask(kv: Kv, order: Order): Promise<void> {
+  async #ask(kv: HostedKv, order: Order): Promise<void> {
     const options = { timeoutMs: 2_000 }
     const { admin } = kv
     try {
@@ -518,7 +518,7 @@ class Run {
 
   /** A shard and one of its voters; of ranges, those count that have come to be meanwhile. */
   async #voter(
-    kv: Kv,
+    kv: HostedKv,
     nth: number,
     at: number,
   ): Promise<{ readonly shard: number; readonly voter: NodeId }> {

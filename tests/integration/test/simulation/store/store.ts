@@ -1,7 +1,7 @@
 // The store under the simulator: on every host the production host, store and server, placed by the
 // store itself; started anew at each start of a host, reached by clients over a network of their own.
 import type { ConsensusFactory, Logger, NodeId } from '@quorate/core'
-import type { Kv, KvOptions, RangeOptions } from '@quorate/kv'
+import type { HostedKv, KvOptions, RangeOptions } from '@quorate/kv'
 import { createKv, serveKv } from '@quorate/kv'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Promises, SimCluster, SimClusterOptions } from '@quorate/sim'
@@ -46,7 +46,7 @@ export interface SimKvOptions extends Omit<SimClusterOptions, 'program' | 'promi
   /** Replaces options of the store at each start of a host. */
   readonly optionsOf?: ((host: NodeId) => Partial<KvOptions>) | undefined
   /** Called at each start of a host, before it serves clients. */
-  readonly onStart?: ((kv: Kv) => void) | undefined
+  readonly onStart?: ((kv: HostedKv) => void) | undefined
   readonly loggerOf?: ((host: NodeId) => Logger) | undefined
   /** How often replicas are compared; absent: never. */
   readonly compareEveryMs?: number | undefined
@@ -60,7 +60,7 @@ export interface SimKv {
   readonly hosts: readonly NodeId[]
   readonly options: SimKvOptions
   /** The store on a host that is up. */
-  kv(id: NodeId): Kv | undefined
+  kv(id: NodeId): HostedKv | undefined
 }
 
 /** The name of a shard's group. */
@@ -74,7 +74,7 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
   const { algorithm, members, spares, mapHosts, shards, replicas, snapshots } = options
   const { intervalMs, replaceAfterMs, lagEntriesMax, balanceLeaders, ranges } = options
   const hosts = [...members, ...spares]
-  const stores = new Map<NodeId, Kv>()
+  const stores = new Map<NodeId, HostedKv>()
   const partitioner = ranges
     ? rangeTable({ members, splits: ranges.splits, replicas })
     : hashRing({ members, shards, replicas })
@@ -107,7 +107,7 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
       stores.set(host.id, kv)
     },
   })
-  const kv = (id: NodeId): Kv | undefined =>
+  const kv = (id: NodeId): HostedKv | undefined =>
     cluster.host(id) === undefined ? undefined : stores.get(id)
   return {
     cluster,

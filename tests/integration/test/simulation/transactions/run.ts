@@ -1,7 +1,7 @@
 // Runs the transaction workloads of `quorate chaos` through one simulated schedule, heals the faults, and checks the results.
 import { inspect } from 'node:util'
 import { createRandom, isQuorateError } from '@quorate/core'
-import type { Kv, KvClient } from '@quorate/kv'
+import type { HostedKv, KvClient } from '@quorate/kv'
 import { stopCoordinator } from '@quorate/test-support/kv/coordinator-steps'
 import {
   CALLERS,
@@ -27,7 +27,7 @@ export interface Result {
 }
 
 export async function runSchedule(schedule: Schedule): Promise<Result> {
-  const onStart = (kv: Kv): void => run.watchCoordinator(kv)
+  const onStart = (kv: HostedKv): void => run.watchCoordinator(kv)
   const consensus = traced(schedule.store.algorithm.consensus, (group) => run.countEarly(group))
   const algorithm = { ...schedule.store.algorithm, consensus }
   const run: Run = new Run(await simKv({ ...schedule.store, algorithm, onStart }), schedule)
@@ -98,7 +98,7 @@ class Run {
   }
 
   /** Counts the commits that a host coordinates, and kills it at the step of the schedule. */
-  watchCoordinator(kv: Kv): void {
+  watchCoordinator(kv: HostedKv): void {
     const { cluster } = this.#store
     const { kill } = this.#schedule
     stopCoordinator(kv, (step) => {
@@ -170,7 +170,11 @@ class Run {
   async #embeddedCaller(index: number): Promise<void> {
     const { cluster } = this.#store
     const host = 'h2'
-    for (let used: Kv | undefined; !this.#stopping.signal.aborted; await this.#sleep(INTERVAL_MS)) {
+    for (
+      let used: HostedKv | undefined;
+      !this.#stopping.signal.aborted;
+      await this.#sleep(INTERVAL_MS)
+    ) {
       const [store, clock] = [this.#store.kv(host), cluster.host(host)?.clock]
       if (store === undefined || clock === undefined || store === used) continue
       used = store
