@@ -1,5 +1,5 @@
-// How much a package adds to a page: everything it exports, bundled for a browser, minified and
-// compressed with brotli. What it imports from other packages here counts there, and only once.
+// The size of each building block, with all that it exports, and of a page that imports `connectStore`. Each is
+// bundled, minified and compressed with brotli. What a building block imports from other packages here counts there.
 import { constants, brotliCompressSync } from 'node:zlib'
 import { join } from 'node:path'
 import { build } from 'esbuild'
@@ -16,37 +16,51 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 23 * kB,
-  'runtime/src/index.ts': 99 * kB,
-  'cluster/src/index.ts': 149 * kB,
+  'storage-memory/src/index.ts': 5 * kB,
+  'storage-fs/src/index.ts': 44 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 
+const PAGE = 'a page with connectStore'
+const PAGE_BUDGET = 45 * kB
+
 /**
- * @param {string} name
+ * @param {import('esbuild').BuildOptions} input
  * @returns {Promise<number>} bytes
  */
-async function sizeOf(name) {
+async function sizeOf(input) {
   const result = await build({
-    entryPoints: [join(root, 'packages', name)],
+    ...input,
     bundle: true,
     minify: true,
     write: false,
     format: 'esm',
     platform: 'browser',
     target: 'es2023',
-    external: ['@quorate/*'],
     logLevel: 'silent',
   })
   const [output] = result.outputFiles
-  if (output === undefined) throw new Error(`${name}: nothing was built`)
+  if (output === undefined) throw new Error('nothing was built')
   const parameters = { [constants.BROTLI_PARAM_QUALITY]: constants.BROTLI_MAX_QUALITY }
   return brotliCompressSync(output.contents, { params: parameters }).length
 }
 
+/**
+ * @param {string} name
+ * @returns {import('esbuild').BuildOptions}
+ */
+function inputOf(name) {
+  const packages = join(root, 'packages')
+  if (name !== PAGE)
+    return { entryPoints: [join(packages, name)], external: ['@quorate/*', 'node:*'] }
+  const contents = "export { connectStore } from './quorate/src/browser.ts'"
+  return { stdin: { contents, resolveDir: packages }, conditions: ['@quorate/source'] }
+}
+
 await main(async () => {
   const over = []
-  for (const [name, budget] of Object.entries(budgets)) {
-    const size = await sizeOf(name)
+  for (const [name, budget] of Object.entries({ ...budgets, [PAGE]: PAGE_BUDGET })) {
+    const size = await sizeOf(inputOf(name))
     const line = `${name}: ${(size / kB).toFixed(1)} kB of ${(budget / kB).toFixed(0)} kB`
     console.log(line)
     if (size > budget) over.push(line)

@@ -138,4 +138,9 @@ export const samples: readonly Sample[] = [
   sample('no-echoes', pure, '/** A pending write. */\nclass PendingWrite {}', 1),
   sample('no-echoes', pure, '/** A write that is not durable yet. */\nclass PendingWrite {}', 0),
   sample('no-echoes', pure, '/** Options of `put`. */\ninterface PutOptions {}', 0),
+
+  sample('no-old-releases', pure, '// Hosts of 0.4.0 ignore it.', 1),
+  sample('no-old-releases', pure, '/** @deprecated Use newWay. */', 1),
+  sample('no-old-releases', pure, '// Hosts of 0.8.0 listen on 0.0.0.0 or 10.0.1.2.', 0),
+  sample('no-old-releases', 'packages/kv/src/stored-formats/pages.ts', '// Written by 0.1.0.', 0),
 ]

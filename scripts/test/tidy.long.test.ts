@@ -8,7 +8,6 @@ import { describe, expect, it } from 'vitest'
 import lint from '../../.oxlintrc.json' with { type: 'json' }
 import { addressesOf } from '../release/repository.mjs'
 import { check, describeProblem, fileRules, readFiles, readPackages } from '../tidy/index.ts'
-import { noDeprecatedAdvice } from '../tidy/deprecated.ts'
 import { needlessExemptions } from '../tidy/fixtures.ts'
 import {
   changesetProblems,
@@ -71,19 +70,6 @@ describe('the rules object to what breaks them', () => {
     const own = samples.filter((one) => one.rule === name)
     expect(own.some((one) => one.problems > 0)).toBe(true)
     expect(own.some((one) => one.problems === 0)).toBe(true)
-  })
-
-  it.each([
-    ['docs/a.md', '```ts\noldWay()\n```', 1],
-    ['docs/a.md', 'Replace `oldWay`.\n```ts\nnewWay()\n```', 0],
-    ['packages/a/src/b.ts', '/**\n * ```ts\n * oldWay()\n * ```\n */', 1],
-    ['packages/a/src/b.ts', "warn('use oldWay')", 1],
-    ['packages/a/src/b.ts', "// as 'with oldWay'\nhas('oldWay')", 0],
-    ['packages/create-quorate/templates/a/b.js', 'oldWay()', 1],
-  ])('no-deprecated-advice in %s: %j', (path, text, problems) => {
-    const source = '/** @deprecated Use newWay. */\nexport async function oldWay() {}'
-    const rule = noDeprecatedAdvice([{ path: 'packages/a/src/a.ts', text: source }])
-    expect(check([{ path, text }], [rule])).toHaveLength(problems)
   })
 
   it('accepts a good manifest', () => {
@@ -217,10 +203,6 @@ describe('the repository keeps the rules', () => {
   const expectNone = (problems: Parameters<typeof describeProblem>[0][]): void => {
     expect(problems.map(describeProblem)).toEqual([])
   }
-
-  it('no example, template or message uses a deprecated name', () => {
-    expectNone(check(files, [noDeprecatedAdvice(files)]))
-  })
 
   it.each(fileRules)('$name applies to a file', (rule) => {
     expect(files.some((file) => rule.applies(file.path))).toBe(true)

@@ -19,6 +19,7 @@ import { noHiddenFailures, noRetries, noSleeps } from './tests.ts'
 import { oneTemporaryDirectory, oneWayToWait } from './fixtures.ts'
 import { noBareNpx } from './commands.ts'
 import { noEchoes } from './comments.ts'
+import { noOldReleases } from './old-releases.ts'
 
 /** Every rule about a single file. */
 export const fileRules: readonly FileRule[] = [
@@ -43,6 +44,7 @@ export const fileRules: readonly FileRule[] = [
   noTarballs,
   noEchoes,
   noBareNpx,
+  noOldReleases,
 ]
 
 /** What the rules say about some files. */

@@ -1,5 +1,4 @@
-// Checks the form of each mutant. The soak run reports mutants whose text no longer applies, so that they do not
-// block a refactoring.
+// Checks the form of each mutant, and that its text and its tests still exist.
 import { describe, expect, it } from 'vitest'
 import { applyEdit, killerName, killersOf, readLists, staleReason } from '../src/lists.mjs'
 import type { Mutant } from '../src/mutant.ts'
@@ -46,6 +45,10 @@ it('reports a mutant as stale if its text, source or killer is gone', () => {
   expect(staleReason({ ...current, find: 'no such text' })).toContain('0 times in package.json')
   expect(staleReason({ ...current, file: 'a.ts' })).toContain('a.ts does not exist')
   expect(staleReason({ ...current, killedBy: ['a.test.ts'] })).toContain('a.test.ts does not exist')
+})
+
+it('no mutant is stale', () => {
+  expect(mutants.flatMap((mutant) => staleReason(mutant) ?? [])).toEqual([])
 })
 
 it('names no mutant twice', () => {

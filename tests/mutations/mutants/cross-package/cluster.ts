@@ -71,60 +71,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [runs('raft', 100)],
   },
   {
-    id: 'cluster-answers-before-the-disk',
-    file: 'packages/runtime/src/replica/core-driver.ts',
-    find: 'if (this.#storage.durableSeq >= seq) this.#send(envelopes)',
-    replace: 'if (this.#storage.durableSeq <= seq) this.#send(envelopes)',
-    breaks: 'Votes, promises and acknowledgements leave before they are durable.',
-    killedBy: [runs('raft', 100), runs('paxos', 100)],
-  },
-  {
-    id: 'cluster-durable-too-early',
-    file: 'packages/runtime/src/replica/core-driver.ts',
-    find: "this.drive({ type: 'persisted', seq })",
-    replace: "this.drive({ type: 'persisted', seq: this.#storage.lastSeq })",
-    breaks: 'A replica counts itself for entries whose write is still under way.',
-    killedBy: [runs('raft', 100), runs('paxos', 100)],
-  },
-  {
-    id: 'cluster-read-before-applied',
-    file: 'packages/runtime/src/replica/barriers.ts',
-    find: 'if (index <= applied) for (const waiter of round.waiters) waiter.resolve(applied)',
-    replace: 'if (index >= 0) for (const waiter of round.waiters) waiter.resolve(applied)',
-    breaks: 'A read is answered before what it waited for has been applied.',
-    killedBy: [runs('raft', 200), runs('paxos', 200)],
-  },
-  {
-    id: 'cluster-timed-out-means-dropped',
-    file: 'packages/runtime/src/replica/proposals.ts',
-    find: '  return proposal.batch === 0\n',
-    replace: '  return proposal.batch >= 0\n',
-    breaks: 'A command that timed out and may yet be applied is said to be lost.',
-    killedBy: [runs('raft', 100)],
-  },
-  {
-    id: 'cluster-answers-of-others',
-    file: 'packages/runtime/src/lanes/envelope.ts',
-    find: 'origin !== undefined && word(payload, 1) === origin.high && word(payload, 5) === origin.low',
-    replace: 'origin !== undefined && payload.length > 0',
-    breaks: 'A caller is answered with the result of a command of another host.',
-    killedBy: [
-      {
-        file: 'packages/runtime/test/replica/driver.test.ts',
-        name: 'equal commands of another origin',
-      },
-    ],
-  },
-  {
-    id: 'cluster-full-disk-writes-all-again',
-    file: 'packages/runtime/src/lanes/storage-lane.ts',
-    find: 'if (batch.seq >= this.#refusedSeq) this.#submit(batch)',
-    replace: 'if (batch.seq >= 0) this.#submit(batch)',
-    breaks:
-      'After a full disk, batches that were still under way are written a second time (the simulator found this one).',
-    killedBy: [{ file: 'packages/runtime/test/replica/lanes.test.ts', name: 'full disk refused' }],
-  },
-  {
     id: 'cluster-promise-hides-what-was-accepted',
     file: 'packages/paxos/src/follower/promise.ts',
     find: "    type: 'promise',\n    config: r.config,\n    ballot: r.promised,\n    accepted: r.accepted,\n",
@@ -178,15 +124,6 @@ export const mutants: readonly Mutant[] = [
         env: { SIM_FIRST_SEED: '780', SIM_SEEDS: '300' },
       },
     ],
-  },
-  {
-    id: 'cluster-snapshot-of-what-is-committed',
-    file: 'packages/runtime/src/replica/core-driver.ts',
-    find: '    return this.#core.appliedPosition()\n',
-    replace:
-      '    const applied = this.#core.appliedPosition()\n    return { ...applied, index: Math.max(applied.index, this.#core.status().commitIndex) }\n',
-    breaks: 'A snapshot says that it stands at what is committed, and holds what has been applied.',
-    killedBy: [directed('paxos', 'snapshots', 60)],
   },
   {
     id: 'cluster-snapshot-file-goes-too-soon',

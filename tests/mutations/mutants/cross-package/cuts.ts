@@ -134,34 +134,4 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
-  {
-    id: 'cuts-moved-shard-served',
-    file: 'packages/cluster/src/compose/managed.ts',
-    find: ' || isShared)',
-    replace: ')',
-    breaks: 'A host does not serve a shard that has moved away behind the cut of its log.',
-    killedBy: [
-      { file: 'tests/integration/test/recovery/repaired-store.test.ts', name: 'has moved away' },
-    ],
-  },
-  {
-    id: 'cuts-sole-map-awaited',
-    file: 'packages/cluster/src/compose/managed.ts',
-    find: '.some((id) => id !== host.id)',
-    replace: '.length > 0',
-    breaks: 'A repaired host that alone holds the map serves its shards while that has no leader.',
-    killedBy: [
-      { file: 'tests/integration/test/recovery/repaired-store.test.ts', name: 'without the map' },
-    ],
-  },
-  {
-    id: 'cuts-map-asked-late',
-    file: 'packages/cluster/src/reconcile/reconciler.ts',
-    find: 'if (this.#context.waitsForMap || this.#replicas.awaitsMap) this.refresh()',
-    replace: '',
-    breaks: 'A repaired host of the map opens its shards without waiting for its first check.',
-    killedBy: [
-      { file: 'packages/kv/test/placement/bootstrap/repaired.test.ts', name: 'its first check' },
-    ],
-  },
 ]

@@ -5,13 +5,9 @@ const demand = 'packages/core/src/algorithm/lease-demand.ts'
 const gone = 'packages/core/src/algorithm/gone-leader.ts'
 const raft = 'packages/raft/src'
 const paxos = 'packages/paxos/src'
-const ws = 'packages/transport-ws'
 
 const cores = (name: string): Killer[] => [
   { file: 'tests/integration/test/failover/early-election.test.ts', name },
-]
-const hosts = (name: string): Killer[] => [
-  { file: 'tests/integration/test/failover/watched-leader.long.test.ts', name },
 ]
 
 /** The mutants of the rules that each core has in its own code. */
@@ -241,46 +237,5 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'The provisional time counts from the last moment at which a voter heard the old leader.',
     killedBy: cores('a slow early election'),
-  },
-  {
-    id: 'fast-failover-watch-provisional',
-    file: 'packages/runtime/src/replicate/subscriptions.ts',
-    find: 'isProvisional && !provisional',
-    replace: 'false',
-    breaks: '`watchLeader` does not report a provisional leader.',
-    killedBy: hosts('subscribes to a provisional'),
-  },
-  {
-    id: 'fast-failover-event-provisional',
-    file: 'packages/runtime/src/replica/replica.ts',
-    find: '(moved || isEstablished) && !isProvisional',
-    replace: 'moved || isEstablished',
-    breaks: 'A provisional leader does not emit `leadership`.',
-    killedBy: hosts('while a hibernating predecessor leads'),
-  },
-  {
-    id: 'fast-failover-only-last-predecessor',
-    file: 'packages/runtime/src/replica/predecessors.ts',
-    find: 'SETTLED_TIMEOUTS = 4',
-    replace: 'SETTLED_TIMEOUTS = 0',
-    breaks: 'After a short-lived predecessor, a successor waits for all voters.',
-    killedBy: hosts('second successor in a row'),
-  },
-  {
-    id: 'fast-failover-consumer-leases',
-    file: 'packages/log/src/replica/roster.ts',
-    find: 'isProvisional ? Infinity : ',
-    replace: '',
-    breaks:
-      'A provisional leader does not reassign a partition whose lease its predecessor may renew.',
-    killedBy: [{ file: 'packages/log/test/machine.test.ts', name: 'provisional' }],
-  },
-  {
-    id: 'fast-failover-closed-is-gone',
-    file: `${ws}/src/gone-probe.ts`,
-    find: '  attempt(ATTEMPTS_MAX)\n',
-    replace: '  options.onGone()\n',
-    breaks: 'A peer is gone only if a new connection is refused.',
-    killedBy: [{ file: `${ws}/test/gone.test.ts`, name: 'a reset connection' }],
   },
 ]

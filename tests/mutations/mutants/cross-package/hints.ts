@@ -108,12 +108,4 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A new ballot is no hint, even if the decided index is due.',
     killedBy: [{ file: 'packages/paxos/test/replication/replication.test.ts', name: 'as a hint' }],
   },
-  {
-    id: 'hints-seal',
-    file: 'packages/runtime/src/switchable/inner.ts',
-    find: ' isHint: false,',
-    replace: '',
-    breaks: 'The position of a seal is no hint.',
-    killedBy: [{ file: 'tests/integration/test/swap/rules.test.ts', name: 'as a hint' }],
-  },
 ]

@@ -17,17 +17,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/paxos/test/membership/change-outcome.test.ts'],
   },
   {
-    id: 'outcomes-members-read-late',
-    file: 'packages/runtime/src/replica/replica.ts',
-    find: 'return this.#callsOf().changeMembership(target, options)',
-    replace: `await this.#callsOf().changeMembership(target, options)
-    return this.consensus().membership`,
-    breaks: 'A membership change does not resolve with one that began after it.',
-    killedBy: [
-      { file: 'packages/runtime/test/replica/driver.test.ts', name: 'a change of membership' },
-    ],
-  },
-  {
     id: 'outcomes-complete-while-joint',
     file: 'packages/raft/src/leader/membership.ts',
     find: `      r.mark('raft/membership/leave-joint')`,
@@ -50,15 +39,5 @@ export const mutants: readonly Mutant[] = [
     replace: 'Math.min(majority(voters), voters + 1 - commitQuorum(voters, options))',
     breaks: 'Every quorum that elects meets every quorum that commits.',
     killedBy: [simulated('raft keeps its promises in groups of commit slack\\.')],
-  },
-  {
-    id: 'outcomes-details-throw',
-    file: 'packages/runtime/src/rpc/frame.ts',
-    find: "    // They hold a bigint or a cycle.\n    return '{}'",
-    replace: "    throw new TypeError('no JSON')",
-    breaks: 'The error of a handler reaches the caller, whatever its details are.',
-    killedBy: [
-      { file: 'packages/runtime/test/replica/promises.test.ts', name: 'details are no JSON' },
-    ],
   },
 ]

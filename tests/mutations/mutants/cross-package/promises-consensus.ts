@@ -285,20 +285,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'promises-consensus-shared-signal-forgotten',
-    file: 'packages/core/src/lifecycle.ts',
-    find: 'if (fan.listeners.size > 0) return',
-    replace: 'if (fan.listeners.size > 1) return',
-    breaks:
-      'Once the other calls with a signal have ended, the signal does not abort the last one.',
-    killedBy: [
-      {
-        file: 'packages/core/test/shared-signals.test.ts',
-        name: 'an abort calls the listeners that remain, whichever were removed',
-      },
-    ],
-  },
-  {
     id: 'promises-consensus-window-grows-out-of-order',
     file: 'packages/core/src/algorithm/inflight.ts',
     find: 'const from = (this.#start + at) % this.#last.length',

@@ -3,19 +3,6 @@ import type { Mutant } from '../../src/mutant.ts'
 
 export const mutants: readonly Mutant[] = [
   {
-    id: 'stalled-snapshots-read-unwatched',
-    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
-    find: 'onRead?.(group)',
-    replace: 'ignore',
-    breaks: 'A leader whose disk answers no read of a snapshot lets another voter lead.',
-    killedBy: [
-      {
-        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
-        name: 'never ends',
-      },
-    ],
-  },
-  {
     id: 'stalled-snapshots-raft-awaits-commit',
     file: 'packages/raft/src/extensions/automatic-transfer.ts',
     find: ' || r.avoidsLeading',

@@ -3,10 +3,8 @@ import type { Mutant } from '../../src/mutant.ts'
 
 const model = 'packages/kv/test/disk/model.test.ts'
 const shard = 'packages/kv/test/disk/shard.test.ts'
-const store = 'packages/kv/test/disk/store.test.ts'
 const failedWrites = 'packages/kv/test/disk/failed-writes.test.ts'
 const refusedStarts = 'packages/kv/test/disk/refused-starts.test.ts'
-const long = 'packages/kv/test/operations/long-values.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -110,14 +108,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'fail each later read' }],
   },
   {
-    id: 'kv-disk-damaged-leader-stays',
-    file: 'packages/kv/src/embedded/shard-replicas.ts',
-    find: 'onDisk?.onFailure(stopOnFailure(replica, tick))',
-    replace: 'stopOnFailure(replica, tick)',
-    breaks: 'A leader that cannot read a value lets another replica answer.',
-    killedBy: [{ file: store, name: 'a leader with a damaged value' }],
-  },
-  {
     id: 'kv-disk-no-back-pressure',
     file: 'packages/kv/src/disk/disk-shard.ts',
     find: 'this.#commit()\n    return writing',
@@ -134,46 +124,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: shard, name: 'a restart replays' }],
   },
   {
-    id: 'kv-disk-history-reads-deleted',
-    file: 'packages/kv/src/machine/changes-on-disk.ts',
-    find: '!(before instanceof StoredOnDisk) || oldBytes > bytesMax',
-    replace: '!(before instanceof StoredOnDisk) || oldBytes >= 0',
-    breaks: 'A watch shows what a key held after its record is deleted.',
-    killedBy: [{ file: shard, name: 'values whose records are deleted' }],
-  },
-  {
-    id: 'kv-disk-state-outlives-log',
-    file: 'packages/kv/src/embedded/shard-replicas.ts',
-    find: '    if (this.#disk !== undefined) await this.#disk.drop(shard)\n',
-    replace: '    await this.#disk?.close(shard)\n',
-    breaks: 'A shard that has moved away takes no room.',
-    killedBy: [{ file: store, name: 'moves away' }],
-  },
-  {
-    id: 'kv-disk-emptied-without-rejoin',
-    file: 'packages/cluster/src/hosts/paired-database.ts',
-    find: 'roots.length > 0 && !mark.exists && !rejoin',
-    replace: 'roots.length < 0 && !mark.exists && !rejoin',
-    breaks: 'A wrong directory for the log deletes nothing.',
-    killedBy: [{ file: store, name: 'without its log' }],
-  },
-  {
-    id: 'kv-disk-long-value-for-older-hosts',
-    file: 'packages/kv/src/replica/store.ts',
-    find: "if (isKnown && feature === 'lifetimes') return",
-    replace: 'if (isKnown) return',
-    breaks: 'No replica of an older release gets a long value.',
-    killedBy: [{ file: long, name: 'waits for the last host' }],
-  },
-  {
-    id: 'kv-disk-long-value-not-restored',
-    file: 'packages/kv/src/machine/snapshot.ts',
-    find: '  if (type === ENTRIES) return ENTRIES_BLOCK_MAX\n',
-    replace: '  if (type === ENTRIES) return Math.min(ENTRIES_BLOCK_MAX, BLOCK_MAX)\n',
-    breaks: 'A snapshot with a long value can be restored.',
-    killedBy: [{ file: long, name: 'moves to another range' }],
-  },
-  {
     id: 'kv-disk-paxos-record-before-leading',
     file: 'packages/paxos/src/index.ts',
     find: ', quorumReads: false',
@@ -188,38 +138,12 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'kv-disk-short-history-discarded',
-    file: 'packages/kv/src/machine/shard-machine.ts',
-    find: 'this.history.reset(state.revision, state.history)',
-    replace: 'this.history.reset(state.revision, this.#historyBytesMax > 1e6 ? state.history : [])',
-    breaks: 'A watch resumes after a restart of a shard on disk with a short history.',
-    killedBy: [{ file: shard, name: 'a short one' }],
-  },
-  {
-    id: 'kv-disk-failure-in-replay-unnoticed',
-    file: 'packages/kv/src/replica/store.ts',
-    find: "if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)",
-    replace: '',
-    breaks: 'A replica that stops while it starts counts as failed, and is replaced.',
-    killedBy: [{ file: 'packages/kv/test/disk/stopping.test.ts', name: 'replays its log' }],
-  },
-  {
     id: 'kv-disk-failed-write-in-replay-unnoticed',
     file: 'packages/kv/src/disk/disk-shard.ts',
     find: '    orElse(() => this.#records.check(), undefined)\n',
     replace: '',
     breaks: 'An idle replica stops after a write that has failed while it started.',
     killedBy: [{ file: 'packages/kv/test/disk/stopping.test.ts', name: 'an idle replica' }],
-  },
-  {
-    id: 'kv-disk-records-without-root-kept',
-    file: 'packages/cluster/src/hosts/paired-database.ts',
-    find: 'return kept && clearOtherShards(this.#database, prefix, kept)',
-    replace: 'return void kept',
-    breaks: 'A shard that has moved away takes no room, also after a loss of power.',
-    killedBy: [
-      { file: 'packages/kv/test/disk/records.test.ts', name: 'a loss of power has undone' },
-    ],
   },
   {
     id: 'kv-disk-replaced-state-forgotten',
@@ -230,19 +154,10 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'that are replaced stay' }],
   },
   {
-    id: 'kv-disk-unlisted-shard-cleared',
-    file: 'packages/cluster/src/hosts/paired-database.ts',
-    find: 'clearOtherShards(this.#database, prefix, kept)',
-    replace:
-      'clearOtherShards(this.#database, prefix, roots.map((root) => Number(root.slice(rootPrefix(prefix).length))))',
-    breaks: 'A damaged key of one root does not make a start delete other shards.',
-    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'root is not listed' }],
-  },
-  {
     id: 'kv-disk-failed-clear-ends-start',
     file: 'packages/runtime/src/disk/checked-database.ts',
-    find: "code !== 'LEVEL_CORRUPTION'",
-    replace: 'code !== null',
+    find: "if (!hasCode(error, 'LEVEL_CORRUPTION')) throw error",
+    replace: 'throw error',
     breaks: 'A damaged block of the database does not keep all shards of a host from starting.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'cannot be deleted' }],
   },

@@ -1,4 +1,4 @@
-// Wrong logs: records that are repeated or lost, and consumers that are not fenced.
+// Bugs of topics on disk: records that are repeated or lost.
 import type { Mutant } from '../../src/mutant.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -59,51 +59,11 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/log/test/topics.test.ts', name: 'keeps tombstones' }],
   },
   {
-    id: 'log-endless-lease',
-    file: 'packages/log/src/client/claim.ts',
-    find: 'lease.expire(leftMs,',
-    replace: 'lease.expire(leftMs * 9,',
-    breaks: 'A member is aborted before another takes over.',
-    killedBy: [{ file: 'packages/log/test/groups.test.ts', name: 'cut off' }],
-  },
-  {
-    id: 'log-founded-again',
-    file: 'packages/log/src/compat/fixed-replicas.ts',
-    find: 'topic.id >= bootstrapFromId',
-    replace: 'bootstrapFromId >= 0',
-    breaks: 'A replaced disk does not count as the lost one.',
-    killedBy: [{ file: 'packages/log/test/crashes.test.ts', name: 'does not vote' }],
-  },
-  {
     id: 'log-quota-without-code',
     file: 'packages/log/src/disk/node-files.ts',
     find: "'ENOSPC', 'EDQUOT'",
     replace: "'ENOSPC'",
     breaks: 'A full quota is reported as a lack of space.',
     killedBy: [{ file: 'packages/log/test/opening.test.ts', name: 'full quota' }],
-  },
-  {
-    id: 'log-hosts-not-discovered',
-    file: 'packages/log/src/client/remote-hosts.ts',
-    find: 'this.#learn(endpoints)',
-    replace: '',
-    breaks: 'A topic client outlives the hosts in its addresses.',
-    killedBy: ['packages/log/test/discovery.test.ts'],
-  },
-  {
-    id: 'log-foreign-host-used',
-    file: 'packages/log/src/client/remote-hosts.ts',
-    find: 'this.#options.addresses.includes(address)',
-    replace: 'true',
-    breaks: 'A topic client never writes to another cluster at an advertised address.',
-    killedBy: ['packages/log/test/discovery.test.ts'],
-  },
-  {
-    id: 'log-credentials-without-tls',
-    file: 'packages/log/src/client/remote-hosts.ts',
-    find: '!this.#options.addresses.some(isEncrypted)',
-    replace: 'true',
-    breaks: 'A topic client with TLS never dials an address without it.',
-    killedBy: ['packages/log/test/discovery.test.ts'],
   },
 ]

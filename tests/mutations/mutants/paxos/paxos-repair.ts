@@ -129,12 +129,4 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Entries that can be read again are still known to be decided.',
     killedBy: [{ file: `${test}/recovery/passing-damage.test.ts`, name: 'readable again' }],
   },
-  {
-    id: 'paxos-repair-round-of-loss-unexplored',
-    file: 'tests/support/src/paxos/explorable.ts',
-    find: '    p.lostStateRound + 1,\n',
-    replace: '',
-    breaks: 'An explorer does not merge states that treat a late answer differently.',
-    killedBy: [{ file: `${test}/recovery/earlier-disks.test.ts`, name: 'an explorer' }],
-  },
 ]

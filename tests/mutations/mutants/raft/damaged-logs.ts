@@ -4,7 +4,6 @@ import type { Mutant } from '../../src/mutant.ts'
 const groups = (name: string) => [
   { file: 'tests/integration/test/simulation/cores/compound-faults.test.ts', name },
 ]
-const model = [{ file: 'packages/sim/test/core-cluster.test.ts', name: 'a fault destroyed' }]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -30,14 +29,6 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.log.lastEpoch, 0, 0)) {',
     breaks: 'A voter of Raft remembers what it stored when a snapshot replaces its damaged log.',
     killedBy: groups('dropped after damage'),
-  },
-  {
-    id: 'damaged-logs-intact-entries-excused',
-    file: 'packages/sim/src/model/replica-model.ts',
-    find: '...this.durable.entries.slice(kept)]',
-    replace: '...this.durable.entries.slice(0 * kept)]',
-    breaks: 'The model excuses no missing copy of an entry before the damage.',
-    killedBy: model,
   },
   {
     id: 'damaged-logs-record-outlives-conflict',

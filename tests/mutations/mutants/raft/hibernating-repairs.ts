@@ -31,16 +31,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: killer('names only former members'),
   },
   {
-    id: 'hibernating-repairs-damaged-log-asks-no-host',
-    file: 'packages/runtime/src/replica/open-replica.ts',
-    find: 'recovered.faulty.length > 0',
-    replace: 'false',
-    breaks: 'A replica that is opened with a damaged log asks all connected hosts.',
-    killedBy: [
-      { file: 'tests/integration/test/recovery/reopened-replica.test.ts', name: 'raft repairs' },
-    ],
-  },
-  {
     id: 'hibernating-repairs-raft-trusts-damaged-members',
     file: 'packages/raft/src/core.ts',
     find: ' || r.lostIndex > 0)) {',

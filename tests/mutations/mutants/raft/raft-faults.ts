@@ -229,14 +229,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'raft-faults-core-not-told-of-drain',
-    file: 'packages/runtime/src/replica/core-driver.ts',
-    find: 'this.#core.avoidLeading?.(avoid)',
-    replace: '',
-    breaks: 'The core knows that its host is about to leave.',
-    killedBy: ['tests/integration/test/membership/drained-host.test.ts'],
-  },
-  {
     id: 'raft-faults-lost-snapshot-for-ever',
     file: `${src}/extensions/state-transfer.ts`,
     find: 'return r.failedFetch.times < FAILURES_MAX ? 0 : r.failedFetch.index',
@@ -295,19 +287,6 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The survivor of a lost majority is one that can carry the group.',
     killedBy: [
       { file: `${tests}/election/quorum-loss.test.ts`, name: 'of equal logs one is chosen' },
-    ],
-  },
-  {
-    id: 'raft-faults-stale-read-unnoticed',
-    file: 'packages/sim/src/model/growth.ts',
-    find: "if (mode === 'local') return 0",
-    replace: "if (mode !== 'quorum' && mode !== 'lease') return 0",
-    breaks: 'A read that is staler than its bound is found.',
-    killedBy: [
-      {
-        file: 'packages/sim/test/core-cluster.test.ts',
-        name: 'finds a read that is staler than its bound',
-      },
     ],
   },
   {

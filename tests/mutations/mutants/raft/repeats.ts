@@ -20,12 +20,4 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The line to a removed replica does not fill with copies of entries.',
     killedBy: [{ file: slowLine, name: 'a removed replica' }],
   },
-  {
-    id: 'repeats-answers-held-without-bound',
-    file: 'packages/runtime/src/lanes/gates.ts',
-    find: 'if (now - since <= GATHER_MS) ',
-    replace: '',
-    breaks: 'The memory of a replica with a full disk does not grow with time.',
-    killedBy: [{ file: 'packages/runtime/test/replica/driver.test.ts', name: 'do not pile up' }],
-  },
 ]

@@ -127,12 +127,4 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/paxos/test/scenarios/scenarios.test.ts', name: 'two voters go on' },
     ],
   },
-  {
-    id: 'stalled-groups-first-snapshot-once',
-    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
-    find: 'setTimer(RETRY_MS, () => this.#takeFirst())',
-    replace: 'setTimer(RETRY_MS, ignore)',
-    breaks: 'A first snapshot that failed is tried again.',
-    killedBy: ['packages/runtime/test/snapshot/first-snapshot.test.ts'],
-  },
 ]
