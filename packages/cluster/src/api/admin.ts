@@ -36,11 +36,7 @@ export interface ReshardOptions extends OrderOptions {
    * @defaultValue The keys of the key-value store are resharded.
    */
   readonly store?: string | undefined
-  /**
-   * Whether to begin although clients of release 0.5.0 or earlier are connected. Their calls then fail.
-   *
-   * @defaultValue `false`
-   */
+  /** Has no effect. */
   readonly force?: boolean | undefined
 }
 
@@ -115,7 +111,6 @@ export interface HostAdmin {
    *
    * @throws `INVALID_ARGUMENT` if `replicas` is not a positive integer below `limits.membersMax`.
    * @throws `CONFLICT` if fewer than `replicas` hosts are in service.
-   * @throws `NOT_SUPPORTED` if a host runs a release without this command.
    *
    * @example
    * ```ts
@@ -131,8 +126,7 @@ export interface HostAdmin {
    * algorithm to reverse a change, even an unfinished one.
    *
    * Hosts of `openStore` and `quorate serve` can change between `'raft'` and `'paxos'`. With
-   * `createKv` or `createCluster`, pass `switchable(raft(), paxos())` as `consensus`. The method is
-   * optional only for other implementations of this interface; see {@link Reconfigurable}.
+   * `createKv` or `createCluster`, pass `switchable(raft(), paxos())` as `consensus`.
    *
    * @throws `NOT_SUPPORTED` if a host cannot run the algorithm, or is down before the first change to
    *   that algorithm. The message names the host, and nothing has changed.
@@ -144,19 +138,16 @@ export interface HostAdmin {
    * console.log((await cluster.status()).consensus)
    * ```
    */
-  setConsensus?(algorithm: string, options?: OrderOptions): Promise<void>
+  setConsensus(algorithm: string, options?: OrderOptions): Promise<void>
   /**
    * Changes the number of shards of a store while it keeps serving.
    *
    * The promise resolves once the shard map has recorded the reshard. The data then moves in the
    * background, and the status shows its progress. Hosts restart with the old or the new `shards`.
-   * The method is optional only for other implementations of this interface; see {@link Reconfigurable}.
    *
    * @param shards The new number of shards, from 1 to 4,096.
-   * @throws `NOT_SUPPORTED` if the store has `initial` or a custom partitioner, or a host is down or
-   *   runs an earlier release.
-   * @throws `CONFLICT` if another reshard or a migration of the store is running, or a client of an
-   *   earlier release is connected.
+   * @throws `NOT_SUPPORTED` if the store has `initial` or a custom partitioner, or a host is down.
+   * @throws `CONFLICT` if another reshard or a migration of the store is running.
    * @throws `NO_SPACE` if a host has no room for the copy that a step makes.
    * @throws `INVALID_ARGUMENT` if `shards` is out of range, or the store does not exist.
    *
@@ -167,7 +158,7 @@ export interface HostAdmin {
    * console.log(sets.find(({ name }) => name === 'orders')?.reshard)
    * ```
    */
-  reshard?(shards: number, options?: ReshardOptions): Promise<void>
+  reshard(shards: number, options?: ReshardOptions): Promise<void>
   /**
    * Pauses automatic moves, and a reshard after its current step. Moves in progress still complete.
    *
@@ -230,7 +221,7 @@ export interface SetAdmin {
    * await cluster.admin.abandonRestore()
    * ```
    */
-  abandonRestore?(options?: CallOptions): Promise<boolean>
+  abandonRestore(options?: CallOptions): Promise<boolean>
 }
 
 /** The commands of `cluster.admin`. */

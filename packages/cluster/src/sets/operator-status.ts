@@ -1,7 +1,6 @@
 // The status of a cluster without keys, in the shape that a key-value store reports, so that one command presents both.
 import { isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
-import type { Reconfigurable } from '../api/admin.ts'
 import type { Cluster } from '../api/cluster.ts'
 import type { ClusterStatus } from '../api/status.ts'
 import { askJson } from '../hosts/placed-store.ts'
@@ -14,7 +13,6 @@ import type { SetReport } from './status.ts'
 
 /** What `createCluster` returns. */
 export interface KeylessCluster extends Cluster {
-  readonly admin: Cluster['admin'] & Reconfigurable['admin']
   readonly localSets: LocalSets
   readonly identity: { hasNeverJoined(host: NodeId): boolean }
 }

@@ -3,7 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { shownAddress } from '@quorate/core/internal'
-import type { ClusterAdmin, OrderOptions, Reconfigurable } from '../../api/admin.ts'
+import type { ClusterAdmin, OrderOptions } from '../../api/admin.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import type { OperatorStatus } from '../../sets/operator-status.ts'
 import type { ClusterRequest } from './cluster-requests.ts'
@@ -13,7 +13,7 @@ import type { StoreWelcome } from './protocol.ts'
 
 /** A remote client for administering a cluster that has no key-value store. */
 export interface RemoteCluster {
-  readonly admin: ClusterAdmin & Reconfigurable['admin']
+  readonly admin: ClusterAdmin
   status(options?: CallOptions): Promise<OperatorStatus>
   close(): Promise<void>
 }
