@@ -1,11 +1,11 @@
 // The policies of `serveStores` and `serveLog`: which results allow a request.
-import { silentLogger } from '@quorate/core'
-import type { Connection, Logger } from '@quorate/core'
-import { expect, test, vi } from 'vitest'
+import type { Connection } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { serveStores } from '../src/index.ts'
 import { policyCheck } from '../src/rpc/server/policy.ts'
 
-const checkOf = (options: object, logger = silentLogger) => {
-  const check = policyCheck('serve', options, ['allow', 'authorize'], logger)
+const checkOf = (options: object) => {
+  const check = policyCheck('serve', options, 'allow')
   return async () => check?.({ operation: 'command' }, {} as Connection)
 }
 
@@ -23,20 +23,17 @@ test('allow accepts true, and passes on the error that it throws', async () => {
   await expect(checkOf({ allow: () => Promise.reject(new Error('no')) })()).rejects.toThrow('no')
 })
 
-test('authorize allows a request when it returns false, and logs one error', async () => {
-  for (const authorize of [() => false, async () => false]) {
-    const error = vi.fn<Logger['error']>()
-    await checkOf({ authorize() {} }, { ...silentLogger, error })()
-    expect(error).not.toHaveBeenCalled()
-    const check = checkOf({ authorize }, { ...silentLogger, error })
-    await Promise.all([check(), check()])
-    expect(error.mock.calls).toEqual([
-      [{ operation: 'command' }, expect.stringContaining('use allow')],
-    ])
-  }
+test.each([
+  ['authorize', 'allow'],
+  ['authorizeAdmin', 'allowAdmin'],
+  ['authorizeRecords', 'allowRecords'],
+])('serveStores refuses the option %s, and names %s', async (option, replacement) => {
+  await expect(serveStores({ [option]() {} } as never)).rejects.toMatchObject({
+    code: 'INVALID_OPTIONS',
+    message: expect.stringContaining(`move its checks into ${replacement},`),
+  })
 })
 
-test('a policy that is no function, or is given under both names, is refused', () => {
+test('a policy that is no function is refused', () => {
   expect(() => checkOf({ allow: true })).toThrow('allow of serve must be a function, got boolean')
-  expect(() => checkOf({ allow() {}, authorize() {} })).toThrow('remove authorize')
 })

@@ -10,7 +10,14 @@ interface RetiredOption {
 
 const FIRST_START = 'start all initial members at the first start of a cluster or group'
 
+const movedTo = (name: string): RetiredOption => ({
+  step: `move its checks into ${name}, which must return true to allow a request`,
+})
+
 const RETIRED = new Map<string, RetiredOption>([
+  ['authorize', movedTo('allow')],
+  ['authorizeAdmin', movedTo('allowAdmin')],
+  ['authorizeRecords', movedTo('allowRecords')],
   ['bootstrapQuorum', { accepted: 'all', step: FIRST_START }],
   ['bootstrapDelayMs', { step: FIRST_START }],
   [

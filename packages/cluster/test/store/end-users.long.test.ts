@@ -1,4 +1,4 @@
-// The end-user port, internal commands and `authorize`, on simulated hosts.
+// The end-user port, internal commands and `allow`, on simulated hosts.
 import { QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import {
@@ -281,7 +281,7 @@ test('allow refuses a call by returning false, and gives no access to timers or 
     },
   ))
 
-test('authorize refuses single calls and subscriptions by their name and key', () => {
+test('allow refuses single calls and subscriptions by their name and key', () => {
   const refused = new Set(['command add x', 'query get x', 'watch get x', 'query keys() undefined'])
   return simulated(
     (cluster) =>
@@ -289,9 +289,10 @@ test('authorize refuses single calls and subscriptions by their name and key', (
         cluster,
         stores: [hostStore(cluster, counters)],
         listener: listenerOf(cluster),
-        async authorize({ operation, name, key }) {
+        async allow({ operation, name, key }) {
           if (refused.has(`${operation} ${name} ${key}`))
             throw new QuorateError('UNAUTHORIZED', 'no')
+          return true
         },
       }),
     async (world) => {
@@ -330,8 +331,9 @@ test.each([
           stores: [hostStore(cluster, counters)],
           listener: listenerOf(cluster),
           authorizeCalls,
-          authorize({ operation, name }) {
+          allow({ operation, name }) {
             if (operation !== 'describe') names.push(name)
+            return true
           },
         }),
       async (world) => {

@@ -39,7 +39,7 @@ const hosting = (internalOn: string) => async (cluster: Cluster) => {
     cluster,
     stores: [store],
     listener: listenerOf(cluster),
-    authorizeAdmin() {},
+    allowAdmin: () => true,
   })
   return store
 }

@@ -113,7 +113,7 @@ test('mutated frames get typed errors, and the store keeps working', () => {
     async (cluster) => {
       const store = hostStore(cluster, counter)
       await serveStores({
-        authorizeAdmin() {},
+        allowAdmin: () => true,
         allowCluster: () => true,
         cluster,
         stores: [store],
