@@ -1,6 +1,7 @@
 // Cuts the body of an upload into blocks, in one buffer that grows to the size of a block.
 import { Readable } from 'node:stream'
-import { QuorateError, encodeUtf8, isBytes } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import type { BlobBody } from './blobs.ts'
 import { abortable } from './tasks.ts'
 

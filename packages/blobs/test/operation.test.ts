@@ -1,7 +1,7 @@
 // Mistakes and procedures of an operator that must not lose blocks.
 import { PassThrough } from 'node:stream'
 import { describe, expect, it } from 'vitest'
-import { leaveObjections } from '@quorate/runtime'
+import { leaveObjections } from '@quorate/runtime/internal'
 import { content, sha256 } from './support/content.ts'
 import { startWorld } from './support/world.ts'
 

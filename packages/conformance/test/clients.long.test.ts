@@ -1,12 +1,8 @@
 // The suite for clients proves itself: sound ends pass every check, and broken ones fail the check
 // that names their fault.
 import { describe, expect, test } from 'vitest'
-import {
-  brokenClients,
-  clientChecks,
-  clientConformance,
-  loopbackClients,
-} from '../src/transport/index.ts'
+import { loopbackClients } from '../src/transport/client-loopback.ts'
+import { brokenClients, clientChecks, clientConformance } from '../src/transport/index.ts'
 
 clientConformance({ name: 'sound clients', test: { describe, it: test }, ...loopbackClients })
 

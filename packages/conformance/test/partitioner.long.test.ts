@@ -1,13 +1,12 @@
 // The suites prove themselves: sound subjects pass every check, and each broken one fails the
 // check that names its fault.
 import { describe, expect, test } from 'vitest'
+import { soundPartitioner, soundPlacement } from '../src/partitioner/broken.ts'
 import {
   brokenPartitioners,
   brokenPlacements,
   partitionerChecks,
   placementChecks,
-  soundPartitioner,
-  soundPlacement,
   partitionerConformance,
   placementConformance,
 } from '../src/partitioner/index.ts'

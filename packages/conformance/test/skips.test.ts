@@ -1,16 +1,13 @@
 // A check that did not run is reported as skipped, with its reason.
 import { consensusConformance } from '@quorate/conformance/consensus'
 import { kvConformance } from '@quorate/conformance/kv'
-import {
-  partitionerConformance,
-  placementConformance,
-  soundPartitioner,
-  soundPlacement,
-} from '@quorate/conformance/partitioner'
-import { referenceHarness, storageConformance } from '@quorate/conformance/storage'
+import { partitionerConformance, placementConformance } from '@quorate/conformance/partitioner'
+import { storageConformance } from '@quorate/conformance/storage'
 import type { StorageConformanceOptions, TestRunner } from '@quorate/conformance/storage'
 import { transportConformance } from '@quorate/conformance/transport'
 import { expect, it, vi } from 'vitest'
+import { referenceHarness } from '../src/storage/broken.ts'
+import { soundPartitioner, soundPlacement } from '../src/partitioner/broken.ts'
 
 type Body = (this: unknown, context?: object) => unknown
 

@@ -2,12 +2,12 @@
 import { describe, expect, it } from 'vitest'
 import {
   brokenStorages,
-  referenceHarness,
   runStorageCheck,
   storageChecks,
   storageConformance,
 } from '@quorate/conformance/storage'
 import type { StorageHarness } from '@quorate/conformance/storage'
+import { referenceHarness } from '../src/storage/broken.ts'
 
 storageConformance({
   name: 'the reference storage',

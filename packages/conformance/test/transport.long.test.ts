@@ -1,9 +1,9 @@
 // The suite proves itself: a sound transport passes every check, and each broken one fails the
 // check that names its fault and no other.
 import { describe, expect, test } from 'vitest'
+import { loopbackTransport } from '../src/transport/broken.ts'
 import {
   brokenTransports,
-  loopbackTransport,
   transportConformance,
   transportChecks,
   type TransportHarness,

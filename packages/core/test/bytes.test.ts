@@ -6,13 +6,12 @@ import { describe, expect, it } from 'vitest'
 import {
   ByteReader,
   ByteWriter,
-  compareBytes,
   decodeUtf8,
   encodeUtf8,
   equalBytes,
-  isBytes,
   isQuorateError,
 } from '@quorate/core'
+import { compareBytes, isBytes } from '@quorate/core/internal'
 
 const safe = fc.nat({ max: Number.MAX_SAFE_INTEGER })
 

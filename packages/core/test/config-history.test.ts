@@ -3,8 +3,8 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { DurableState, Entry, LogIndex, Membership } from '@quorate/core'
 import { AssertionError, membershipOf } from '@quorate/core'
-import type { Config } from '../src/algorithm/index.ts'
-import { configHistory, membershipPayload } from '../src/algorithm/index.ts'
+import type { Config } from '../src/internal.ts'
+import { configHistory, membershipPayload } from '../src/internal.ts'
 
 /** The membership that the entry at an index brings. */
 function membersAt(index: LogIndex): Membership {

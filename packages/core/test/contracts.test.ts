@@ -5,18 +5,14 @@ import {
   abortError,
   assert,
   AssertionError,
-  assertNever,
   checkId,
-  closeAll,
   compareIds,
-  createEmitter,
   decode,
   defaultLimits,
   defined,
   encode,
   entryCodec,
   entryKindOf,
-  isDurableStateMachine,
   isId,
   isQuorateError,
   noEffects,
@@ -28,6 +24,7 @@ import {
   membershipOf,
   silentLogger,
 } from '@quorate/core'
+import { assertNever, closeAll, createEmitter, isDurableStateMachine } from '@quorate/core/internal'
 
 describe('QuorateError', () => {
   it('carries a code, a cause and whether a retry can help', () => {

@@ -4,17 +4,9 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry, EntriesRequest } from '@quorate/core'
 import { AssertionError } from '@quorate/core'
-import type { Applying } from '../src/algorithm/index.ts'
-import {
-  deliverRead,
-  deliverUpTo,
-  handOutRead,
-  handOutUpTo,
-  inflight,
-  noteApplied,
-  outbox,
-  replicaLog,
-} from '../src/algorithm/index.ts'
+import type { Applying } from '../src/internal.ts'
+import { outbox } from '../src/algorithm/index.ts'
+import { deliverRead, deliverUpTo, inflight, noteApplied, replicaLog } from '../src/internal.ts'
 
 const LIMIT = 100
 
@@ -158,12 +150,12 @@ describe('what is handed out to be applied', () => {
   })
 })
 
-test.each([deliverUpTo, handOutUpTo])('an entry above the limit is delivered alone: %o', (upTo) => {
+test('an entry above the limit is delivered alone', () => {
   const replica = new Replica()
   replica.append([LIMIT + 1, 1])
   replica.persist(1)
   const delivered = (): number[] => {
-    upTo(replica, 2)
+    deliverUpTo(replica, 2)
     return replica.out.take(undefined, false).apply.map(({ index }) => index)
   }
   expect([delivered(), delivered()]).toEqual([[1], []])
@@ -178,5 +170,5 @@ test('old entries are read up to the commit index, for the room that is left', (
   replica.settle(1)
   replica.settle(3)
   expect(replica.request).toEqual({ id: 1, first: 2, last: 3, bytesMax: LIMIT - 30 })
-  expect([handOutRead(replica, replica.answer()), replica.applying]).toEqual([true, 2])
+  expect([deliverRead(replica, replica.answer()), replica.applying]).toEqual([true, 2])
 })

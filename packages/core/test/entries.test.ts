@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '@quorate/core'
 import { ByteReader, ByteWriter, isQuorateError } from '@quorate/core'
-import { readEntries, writeEntries } from '../src/algorithm/index.ts'
+import { readEntries, writeEntries } from '../src/internal.ts'
 
 const bytes = fc.uint8Array({ maxLength: 40 })
 

@@ -1,8 +1,9 @@
 // The rule by which users share a pool, and the response budget that is built on it.
 import { expect, test } from 'vitest'
-import { fairPool, noMetrics, systemClock } from '../src/index.ts'
-import { responseBudget } from '../src/internal.ts'
-import type { FairPoolOptions, PoolShare } from '../src/index.ts'
+import { noMetrics, systemClock } from '../src/index.ts'
+import { fairPool, responseBudget } from '../src/internal.ts'
+import type { PoolShare } from '../src/index.ts'
+import type { FairPoolOptions } from '../src/internal.ts'
 
 function poolOf(capacity: number, options?: FairPoolOptions) {
   const time = { ms: 0 }

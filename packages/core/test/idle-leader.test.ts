@@ -1,7 +1,8 @@
 // What leaders of all algorithms do when time has passed: they begin rounds of heartbeats, keep or lose a
 // lease, excuse the silence of peers after a pause, and stop heartbeats in an idle group.
 import { describe, expect, test } from 'vitest'
-import type { Heartbeating, Hibernating, Stalling, Transfer } from '../src/algorithm/index.ts'
+import type { Heartbeating, Hibernating, Stalling, Transfer } from '../src/internal.ts'
+import { outbox } from '../src/algorithm/index.ts'
 import {
   abandonTransfer,
   beginRound,
@@ -11,13 +12,12 @@ import {
   leaseHolds,
   noteConfirmed,
   noticeStall,
-  outbox,
   pendingReads,
   renewLease,
   renounceLease,
   startHeartbeats,
   surrenderLease,
-} from '../src/algorithm/index.ts'
+} from '../src/internal.ts'
 
 /** A leader of two peers at 1,000 ms, with an election timeout of 100 ms. */
 class Leader implements Heartbeating, Stalling, Hibernating {

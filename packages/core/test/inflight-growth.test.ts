@@ -1,6 +1,6 @@
 // The ring of messages in flight grows from every position, which random resets seldom let it reach.
 import { expect, test } from 'vitest'
-import { inflight } from '../src/algorithm/index.ts'
+import { inflight } from '../src/internal.ts'
 
 test('a window that has wrapped around keeps its order when it grows', () => {
   const last = 70

@@ -1,7 +1,7 @@
 // The window of messages under way, against a model that is too simple to be wrong.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { inflight } from '../src/algorithm/index.ts'
+import { inflight } from '../src/internal.ts'
 
 test('the window of messages under way counts what is in it', () => {
   const act = fc.oneof(

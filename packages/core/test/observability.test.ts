@@ -2,7 +2,8 @@
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import type { LogFields } from '../src/index.ts'
-import { QuorateError, readableErrors, silentLogger } from '../src/index.ts'
+import { QuorateError, silentLogger } from '../src/index.ts'
+import { readableErrors } from '../src/internal.ts'
 
 it('errors have their text in a line of JSON, and stay what they are', () => {
   const lines: LogFields[] = []

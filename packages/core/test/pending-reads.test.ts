@@ -3,14 +3,14 @@
 import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { createRandom } from '@quorate/core'
-import type { Forwarding, LeaderRead } from '../src/algorithm/index.ts'
+import type { Forwarding, LeaderRead } from '../src/internal.ts'
 import {
   drawToken,
   forwardedWakeAt,
   forwardRead,
   pendingReads,
   tickForwarded,
-} from '../src/algorithm/index.ts'
+} from '../src/internal.ts'
 
 function read(id: number, index: number, deadline = 1_000): LeaderRead {
   return { from: 'a', id, index, round: -1, deadline }

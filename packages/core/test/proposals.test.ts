@@ -2,7 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import type { Rejection } from '@quorate/core'
 import { defaultLimits } from '@quorate/core'
-import { commandEntries, hasRoom, outbox, proposedBytes } from '../src/algorithm/index.ts'
+import { hasRoom, outbox, proposedBytes } from '../src/algorithm/index.ts'
+import { commandEntries } from '../src/internal.ts'
 
 const limits = {
   ...defaultLimits,

@@ -1,6 +1,7 @@
 // The generator: pinned to known values so that a seed means the same for ever.
 import { describe, expect, it } from 'vitest'
-import { createRandom, randomSeed } from '@quorate/core'
+import { createRandom } from '@quorate/core'
+import { randomSeed } from '@quorate/core/internal'
 
 const take = (seed: number, count: number): number[] => {
   const random = createRandom(seed)

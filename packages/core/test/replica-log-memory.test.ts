@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { replicaLog } from '../src/algorithm/index.ts'
+import { replicaLog } from '../src/internal.ts'
 import { defaultLimits } from '../src/index.ts'
 
 setFlagsFromString('--expose-gc')

@@ -2,7 +2,7 @@
 import type { Entry } from '../src/index.ts'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { replicaLog } from '../src/algorithm/index.ts'
+import { replicaLog } from '../src/internal.ts'
 
 interface Write {
   readonly seq: number

@@ -1,7 +1,7 @@
 // Opens a store on etcd: checks the options, and makes sure that a member answers.
-import { QuorateError, encodeUtf8, flatPrefix, isBytes } from '@quorate/core'
+import { QuorateError, encodeUtf8, flatPrefix } from '@quorate/core'
 import type { CallOptions, Key, KeyPart } from '@quorate/core'
-import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
+import { isBytes, rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
 import { engineStore } from '@quorate/kv/engine'
 import type { EngineStore } from '@quorate/kv/engine'
 import { Client } from './client.ts'

@@ -1,7 +1,7 @@
 // Codecs for the two most common kinds of values, text and JSON.
-import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, exactJson } from '@quorate/core'
+import { ByteReader, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Codec } from '@quorate/core'
-import { rejectUnknownOptions } from '@quorate/core/internal'
+import { exactJson, rejectUnknownOptions } from '@quorate/core/internal'
 
 /** Options of {@link jsonCodec}. */
 export interface JsonCodecOptions {

@@ -1,6 +1,7 @@
 // Validates and converts keys, which are ordered as unsigned bytes. Inside a shard, a key is a
 // string with one character per byte, which JavaScript compares natively in the same order.
-import { QuorateError, decodeUtf8, encodeUtf8, flatPrefix, isBytes } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, flatPrefix } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import type { ByteWriter, Key } from '@quorate/core'
 import { kvLimits } from './limits.ts'
 import { transientBytes } from './transient-bytes.ts'

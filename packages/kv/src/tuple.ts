@@ -1,5 +1,6 @@
 // Tuple keys in a store: their type, their checks and their decoding. `core` has the stored format.
-import { QuorateError, decodeUtf8, flatKey, isBytes, parseFlatKey } from '@quorate/core'
+import { QuorateError, decodeUtf8, flatKey } from '@quorate/core'
+import { isBytes, parseFlatKey } from '@quorate/core/internal'
 import type { Key, KeyPart } from '@quorate/core'
 
 /** A key: a string, bytes, or a tuple such as `['orders', 2025, 'tea']`. */

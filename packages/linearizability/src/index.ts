@@ -33,13 +33,7 @@ export {
   type ListOutput,
   type ListRead,
 } from './models/append-list.ts'
-export {
-  isModelName,
-  modelByName,
-  modelNames,
-  type ModelByNameOptions,
-  type ModelName,
-} from './models/by-name.ts'
+export { modelByName, type ModelByNameOptions, type ModelName } from './models/by-name.ts'
 export {
   counter,
   type CounterAdd,
@@ -101,9 +95,6 @@ export type { Value } from './models/shape.ts'
 export type { HistoryError } from './readers/history-error.ts'
 export { readEdnHistory, type PlainInput } from './readers/edn-history.ts'
 export { readJepsenLog } from './readers/jepsen-log.ts'
-export { JsonItems, type JsonItem } from './readers/json-items.ts'
-export { parseJson, parseJsonNumbers } from './readers/json.ts'
-export { jsonProblem, type JsonProblem } from './readers/json-problem.ts'
 export { renderHtml, type HtmlOptions } from './picture/html.ts'
 export { renderSvg, type PictureOptions } from './picture/svg.ts'
 export {

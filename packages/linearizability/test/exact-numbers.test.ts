@@ -1,7 +1,8 @@
 // Numbers that a double cannot hold: ids of 64 bits must not become one, nor times of nanoseconds one
 // moment, or a stale read passes as linearizable.
 import { describe, expect, it } from 'vitest'
-import { checkText, parseJson, readNdjson, type ModelName } from '../src/index.ts'
+import { checkText, readNdjson, type ModelName } from '../src/index.ts'
+import { parseJson } from '../src/internal.ts'
 import { comparableTimes } from '../src/readers/times.ts'
 import { decimalOf, exactNumber } from '../src/readers/json.ts'
 import { Random } from './random.ts'

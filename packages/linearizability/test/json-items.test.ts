@@ -1,6 +1,7 @@
 // Objects of a JSON text in pieces: wherever the pieces part it, the same items come, with their lines.
 import { describe, expect, it } from 'vitest'
-import { JsonItems, checkText, type JsonItem } from '../src/index.ts'
+import { checkText } from '../src/index.ts'
+import { JsonItems, type JsonItem } from '../src/internal.ts'
 
 function itemsOf(pieces: readonly string[], charactersMax?: number): JsonItem[] {
   const items = new JsonItems(charactersMax)

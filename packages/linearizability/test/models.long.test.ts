@@ -1,14 +1,8 @@
 // What every model owes the search, tried on states, inputs and answers from seeds: if one of these
 // does not hold, the search may cut what it must not.
 import { describe, expect, it } from 'vitest'
-import {
-  impossible,
-  modelByName,
-  modelNames,
-  isModelName,
-  undecided,
-  powerSet,
-} from '../src/index.ts'
+import { impossible, modelByName, undecided, powerSet } from '../src/index.ts'
+import { modelNames, isModelName } from '../src/internal.ts'
 import { models } from './models.ts'
 import { objects } from './objects.ts'
 import { Random } from './random.ts'

@@ -1,7 +1,7 @@
 // The first example of the README is this file's neighbour, word for word, and does what it says.
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, it, vi } from 'vitest'
-import { modelNames } from '../src/index.ts'
+import { modelNames } from '../src/internal.ts'
 
 const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
 

@@ -1,6 +1,6 @@
 // Decided entries are handed to the state machine, in order and within limits.
 import type { Entry, LogIndex } from '@quorate/core'
-import { deliverRead, deliverUpTo, noteApplied } from '@quorate/core/algorithm'
+import { deliverRead, deliverUpTo, noteApplied } from '@quorate/core/internal'
 import { refilled } from './extensions/state-transfer/receiver.ts'
 import type { PaxosState } from './state/state.ts'
 

@@ -56,7 +56,6 @@ import { WIRE_VERSION, paxosCodec } from './wire/codec.ts'
 import type { PaxosMessage } from './wire/messages.ts'
 import { acceptQuorum } from './state/quorums.ts'
 
-export { paxosCodec } from './wire/codec.ts'
 export { partsOf as ballotParts } from './wire/ballot.ts'
 export type { Ballot, BallotParts } from './wire/ballot.ts'
 export type { Floor } from './wire/floor.ts'

@@ -10,8 +10,13 @@
 //
 // Leases, quorum reads and bounded staleness are shortcuts; see extensions/.
 import type { CallId, ReadMode } from '@quorate/core'
-import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quorate/core/algorithm'
-import { wantLease } from '@quorate/core/internal'
+import {
+  expireReads,
+  forwardedWakeAt,
+  forwardRead,
+  tickForwarded,
+  wantLease,
+} from '@quorate/core/internal'
 import { staleness } from './extensions/bounded-staleness.ts'
 import { handleConfigCheckReply } from './extensions/lost-state/config-check.ts'
 import { inspect, inspectionsWakeAt, tickInspections } from './extensions/quorum-reads.ts'

@@ -5,8 +5,8 @@
 // configuration 2. b only announces its configuration, however high the ballot is. c then fetches
 // the decided entries, including the stop-sign.
 import type { NodeId } from '@quorate/core'
-import { assertNever, isMember } from '@quorate/core'
-import { GONE_STAMP } from '@quorate/core/internal'
+import { isMember } from '@quorate/core'
+import { assertNever, GONE_STAMP } from '@quorate/core/internal'
 import { handlePulled } from './catch-up.ts'
 import { handleAnswer, handleAsk } from './election.ts'
 import { handleGoneReport, withdrawReport } from './extensions/fast-failover.ts'

@@ -2,8 +2,8 @@
 // other, since running with an impossible state is worse than not starting.
 import type { ConsensusInit, LogIndex } from '@quorate/core'
 import { QuorateError, decode, isVoter, membersOf } from '@quorate/core'
-import type { ReplicaLog } from '@quorate/core/algorithm'
-import { configHistory, replicaLog } from '@quorate/core/algorithm'
+import type { ReplicaLog } from '@quorate/core/internal'
+import { configHistory, replicaLog } from '@quorate/core/internal'
 import { finishRelearning, recordLostEntries } from './extensions/lost-state/damaged-log.ts'
 import { scheduleElectionTimer } from './follower/election-timer.ts'
 import type { ResolvedOptions } from './options.ts'

@@ -10,8 +10,13 @@
 // 3, restarted without that record and voted for C, both A and C would lead term 3.
 import type { Epoch, NodeId } from '@quorate/core'
 import { assert, isVoter, membersOf } from '@quorate/core'
-import { abandonTransfer, startHeartbeats } from '@quorate/core/algorithm'
-import { agreesGone, noLeaseDemand, noteElected } from '@quorate/core/internal'
+import {
+  abandonTransfer,
+  agreesGone,
+  noLeaseDemand,
+  noteElected,
+  startHeartbeats,
+} from '@quorate/core/internal'
 import { delayAutomaticTransfer, noteLeaderless } from './extensions/automatic-transfer.ts'
 import { coversLostEntries } from './extensions/damaged-log.ts'
 import { takeEarlyCampaign, yieldToEarlyCandidate } from './extensions/fast-failover.ts'

@@ -29,7 +29,7 @@
 // or block. The fields of extensions come last in state/state.ts and state/progress.ts; read a flag
 // such as `hasLostState` or `hibernating` as false.
 //
-// `@quorate/core/algorithm` has the log, the outbox and other parts that Paxos uses too.
+// `core/src/algorithm` has the log, the outbox and other parts that Paxos uses too.
 //
 // "Raft, section N" cites the extended paper by Ongaro and Ousterhout (2014), and "Ongaro, section
 // N" the dissertation (2014). In the code, `r` is the replica, `m` a message and `p` the leader's
@@ -52,7 +52,6 @@ import { resolveOptions, sharedOptions } from './options.ts'
 import { recover } from './recover.ts'
 import { commitQuorum } from './state/quorums.ts'
 
-export { raftCodec } from './wire/codec.ts'
 export type * from './wire/messages.ts'
 export type { RaftOptions } from './options.ts'
 

@@ -7,8 +7,7 @@
 // Vote requests have their own rules, in election.ts. Granted pre-votes, wake requests and
 // responses that are only relayed change no term. Read requests are accepted from earlier terms.
 import type { NodeId } from '@quorate/core'
-import { assertNever } from '@quorate/core'
-import { GONE_STAMP } from '@quorate/core/internal'
+import { assertNever, GONE_STAMP } from '@quorate/core/internal'
 import {
   handleStateLoss,
   handleTimeoutNow,

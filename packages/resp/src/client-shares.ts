@@ -1,8 +1,7 @@
 // What one connection holds of the pools that all users of a server share (ADR 75).
 import type { Socket } from 'node:net'
-import { fairPool } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
-import { requestBudget } from '@quorate/core/internal'
+import { fairPool, requestBudget } from '@quorate/core/internal'
 import type { RequestBudget } from '@quorate/core/internal'
 
 /** Connections that may sign in above the limit, since their user may be entitled to a slot. */

@@ -4,23 +4,17 @@ import { createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import { createServer as createSecureServer } from 'node:tls'
 import type { Server as SecureServer, TlsOptions } from 'node:tls'
-import {
-  QuorateError,
-  temporaryListenError,
-  createRandom,
-  noMetrics,
-  randomSeed,
-  readableErrors,
-  silentLogger,
-  systemClock,
-} from '@quorate/core'
+import { QuorateError, createRandom, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
 import {
   isLoopback,
+  randomSeed,
+  readableErrors,
   rejectUnknownOptions,
   requirePart,
-  responseBudget,
   requiresCertificates,
+  responseBudget,
+  temporaryListenError,
 } from '@quorate/core/internal'
 import { kvLimits, serviceAccess } from '@quorate/kv'
 import type { AdapterKv, Consistency, KvView } from '@quorate/kv'

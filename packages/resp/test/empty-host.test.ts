@@ -1,5 +1,5 @@
 // Redis clients of a host on an empty disk, which does not know yet that the store has users.
-import { closeAll } from '@quorate/core'
+import { closeAll } from '@quorate/core/internal'
 import type { Closeable } from '@quorate/core'
 import { createKv } from '@quorate/kv'
 import type { HostedKv } from '@quorate/kv'

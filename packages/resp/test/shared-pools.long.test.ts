@@ -1,7 +1,8 @@
 // The response budget of a host, and the pools that the users of a Redis server share.
 import { once } from 'node:events'
 import { Writable } from 'node:stream'
-import { createRandom, fairPool, systemClock } from '@quorate/core'
+import { createRandom, systemClock } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import { serviceAccess } from '@quorate/kv'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test, vi } from 'vitest'

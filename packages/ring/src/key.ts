@@ -1,6 +1,7 @@
 // Keys are bytes. A string stands for its UTF-8 bytes, so that a ring agrees with one written in
 // any other language; the encoder writes to one reused buffer so that a lookup allocates nothing.
-import { QuorateError, isBytes } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import type { Key } from '@quorate/core'
 
 const SCRATCH_BYTES_MAX = 65_536

@@ -1,6 +1,7 @@
 // The frame of every binary snapshot: its kind, its members, and a checksum, so that damage causes
 // an error and never a wrong owner.
-import { ByteReader, ByteWriter, crc32c, isBytes, QuorateError } from '@quorate/core'
+import { ByteReader, ByteWriter, crc32c, QuorateError } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import { readMembers } from './members.ts'
 import type { Member } from './members.ts'
 import { readRules } from './zones.ts'

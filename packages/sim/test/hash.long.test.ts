@@ -2,7 +2,7 @@
 // the platform that could make two runs differ is touched while they go on.
 // After a change that is meant to alter what happens: QUORATE_REWRITE=1, and read the difference.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { randomSeed } from '@quorate/core'
+import { randomSeed } from '@quorate/core/internal'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { registerMap, registerWorkload, simulate } from '../src/index.ts'
 import { toy } from './fixtures/toy.ts'

@@ -18,13 +18,12 @@ import {
   abortError,
   assert,
   checkId,
-  closeAll,
   compareIds,
   noMetrics,
   offAbort,
   onAbort,
 } from '@quorate/core'
-import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
+import { checkInteger, closeAll, rejectUnknownOptions } from '@quorate/core/internal'
 import type { LogBackend, SnapshotStore } from './backend.ts'
 import { Committer } from './committer.ts'
 import { throwTyped } from './errors.ts'

@@ -9,9 +9,9 @@ import {
   decode,
   encodeUtf8,
   entryCodec,
-  isBytes,
   snapshotMetaCodec,
 } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import type { LogBackend } from './backend.ts'
 import { corrupt } from './errors.ts'
 import type { GroupState } from './group-state.ts'

@@ -1,6 +1,7 @@
 // The start of a storage: checks its owner, verifies every record, deletes unused snapshots, and counts the start.
 import type { GroupId, StorageContext } from '@quorate/core'
-import { QuorateError, randomSeed } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { randomSeed } from '@quorate/core/internal'
 import type { LogBackend, SnapshotStore } from './backend.ts'
 import { transact } from './committer.ts'
 import { corrupt } from './errors.ts'

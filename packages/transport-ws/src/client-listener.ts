@@ -4,7 +4,6 @@ import type { IncomingMessage } from 'node:http'
 import type { TlsOptions } from 'node:tls'
 import {
   QuorateError,
-  fairPool,
   type AbortOptions,
   type ClientListener,
   type Connection,
@@ -15,7 +14,7 @@ import {
   type MaybePromise,
   type Timer,
 } from '@quorate/core'
-import { rejectUnknownOptions, requestBudget } from '@quorate/core/internal'
+import { fairPool, rejectUnknownOptions, requestBudget } from '@quorate/core/internal'
 import { nodeConnection, type NodeConnection } from './client-socket.ts'
 import { isInsecure, openListener } from './credentials.ts'
 import { Listening, type Accepted, type ListenOptions } from './listening.ts'

@@ -1,7 +1,8 @@
 // Limits the connections of a listener, both in total and per IP address. Each connection holds a
 // slot. When a limit is reached, the user with the most slots loses a connection to make room for
 // another user. Closing a connection for this reason is called eviction.
-import { fairPool, type Clock, type FairPool, type PoolShare } from '@quorate/core'
+import { type Clock, type FairPool, type PoolShare } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 
 /** One connection's share of the total limit and of the per-address limit. */
 export type Slot = Pick<PoolShare, 'assign' | 'close'>

@@ -10,13 +10,17 @@ import type { TlsOptions, TLSSocket } from 'node:tls'
 import {
   QuorateError,
   isQuorateError,
-  temporaryListenError,
   type Clock,
   type LogFields,
   type MaybePromise,
   type Timer,
 } from '@quorate/core'
-import { TOKEN_PROBE, isLoopback, requiresCertificates } from '@quorate/core/internal'
+import {
+  isLoopback,
+  requiresCertificates,
+  temporaryListenError,
+  TOKEN_PROBE,
+} from '@quorate/core/internal'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { ConnectionSlots, type Slot } from './connection-slots.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'

@@ -1,5 +1,5 @@
 // Tests how a listener accounts for the memory that each client uses.
-import { fairPool } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { webSocketListener } from '../src/index.ts'

@@ -1,8 +1,7 @@
 // When the host's memory budget for requests is used up, the listener stops reading from a client
 // that is sending a large message. The connection must stay open during that pause. The listener
 // cannot read the client's pings then, so it sends unsolicited pongs to show that it is alive.
-import { fairPool } from '@quorate/core'
-import { requestBudget } from '@quorate/core/internal'
+import { fairPool, requestBudget } from '@quorate/core/internal'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'

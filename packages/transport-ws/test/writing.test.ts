@@ -5,7 +5,8 @@
 // WebSocket messages. A liveness check is the periodic test of whether the remote end is alive.
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
-import { defaultLimits, fairPool, type FairPool } from '@quorate/core'
+import { defaultLimits, type FairPool } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { readFrames } from '../src/batch.ts'

@@ -1,6 +1,7 @@
 // JSON records under one prefix of the store. Every write concerns one key, so any partitioner will do.
 import type { CallOptions } from '@quorate/core'
-import { QuorateError, compareBytes, encodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import type { KvEntry } from '@quorate/kv'
 import { prefixEnd } from '@quorate/kv'
 import type { BlobListOptions } from '../blobs.ts'

@@ -1,6 +1,7 @@
 // Reads the blobs of a backup: those that exist, and those that were deleted since the backup's hold began.
 import type { SectionSummary } from '@quorate/cluster'
-import { QuorateError, compareBytes, encodeUtf8 } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import type { BlobDownload, Blobs } from '../blobs.ts'
 import { infoOf } from '../catalog/catalog.ts'
 import { pagesOf } from '../catalog/table.ts'

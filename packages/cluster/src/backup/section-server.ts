@@ -1,5 +1,6 @@
 // Runs exports and imports on a host for remote callers. A stream holds one page at a time, so the slower side sets the pace.
-import { QuorateError, abortError, encodeUtf8, fairPool, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import type { CallOptions, FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { isHoldingSection } from './holds.ts'

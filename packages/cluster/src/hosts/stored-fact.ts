@@ -1,7 +1,7 @@
 // A fact about the cluster on this host's disk, so that it is known after a restart without a quorum (ADR 83).
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { HostStorage, Timer } from '@quorate/core'
-import { readHostRecord } from '@quorate/runtime'
+import { readHostRecord } from '@quorate/runtime/internal'
 import type { Host } from '@quorate/runtime'
 
 const RETRY_MS = 5_000

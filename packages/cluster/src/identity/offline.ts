@@ -1,7 +1,7 @@
 // Reads and edits the host record of a stopped host, for recovery from quorum loss (ADR 56).
-import { randomSeed } from '@quorate/core'
+import { randomSeed } from '@quorate/core/internal'
 import type { HostStorage, NodeId } from '@quorate/core'
-import { readHostRecord, writeHostRecord } from '@quorate/runtime'
+import { readHostRecord, writeHostRecord } from '@quorate/runtime/internal'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
 import { SOME_DISK, decodeRecord, diskOf, encodeRecord } from './record.ts'

@@ -1,7 +1,7 @@
 // Gives a composed host the probes, the metrics response and the shutdown that `quorate serve` has.
-import { QuorateError, closeAll, noMetrics } from '@quorate/core'
+import { QuorateError, noMetrics } from '@quorate/core'
 import type { AbortOptions, Unsubscribe } from '@quorate/core'
-import { checkOptionNames, hostedStores, requirePart } from '@quorate/core/internal'
+import { checkOptionNames, closeAll, hostedStores, requirePart } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import type { Host, PrometheusMetrics } from '@quorate/runtime'
 import { DRAIN_TIMEOUT_MS, drainBeforeSnapshots } from '@quorate/runtime/internal'

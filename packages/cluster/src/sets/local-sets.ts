@@ -1,7 +1,8 @@
 // What one host knows and runs of sets: registered kinds and services, open replicas, and routes to leaders. It exists
 // before the host has decided how to start, so that stores can register at once.
-import { createEmitter } from '@quorate/core'
-import type { Emitter, GroupId, NodeId, ShardId } from '@quorate/core'
+import { createEmitter } from '@quorate/core/internal'
+import type { GroupId, NodeId, ShardId } from '@quorate/core'
+import type { Emitter } from '@quorate/core/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'

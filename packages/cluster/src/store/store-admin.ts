@@ -1,11 +1,12 @@
 // Implements `storeAdmin`, the API counterpart of the `quorate stores` CLI commands. This file
 // validates arguments. The permissions of remote clients are checked by the hosts.
-import { QuorateError, abortError, encodeUtf8, exactJson, flatKey } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8, flatKey } from '@quorate/core'
 import type { CallOptions, KeyPart, ShardId } from '@quorate/core'
 import {
   activeCalls,
   checkSignal,
   checkTimeout,
+  exactJson,
   rejectUnknownOptions,
 } from '@quorate/core/internal'
 import { checkedDocument } from '@quorate/runtime/internal'

@@ -1,5 +1,5 @@
 // The checks of the admin commands that change the replication factor and remove hosts.
-import { guardLeave } from '@quorate/runtime'
+import { guardLeave } from '@quorate/runtime/internal'
 import { expect, test } from 'vitest'
 import { ManualCluster } from '../support/manual-cluster.ts'
 

@@ -1,6 +1,6 @@
 // How a host record shows that a recovery with the same lost hosts has run before.
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
-import { writeHostRecord } from '@quorate/runtime'
+import { writeHostRecord } from '@quorate/runtime/internal'
 import { memoryStorage } from '@quorate/storage-memory'
 import { expect, test } from 'vitest'
 import type { Layout } from '../../src/identity/layout.ts'

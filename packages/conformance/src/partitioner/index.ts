@@ -8,7 +8,7 @@
  *
  * @packageDocumentation
  */
-export { brokenPartitioners, brokenPlacements, soundPartitioner, soundPlacement } from './broken.ts'
+export { brokenPartitioners, brokenPlacements } from './broken.ts'
 export type { BrokenSubject } from './broken.ts'
 export { partitionerChecks, partitionerConformance } from './partitioner-suite.ts'
 export type {

@@ -18,7 +18,7 @@ import { snapshotChecks } from './snapshot-checks.ts'
 
 export type { ConformanceOptions, TestRunner } from '../test-runner.ts'
 export type { StorageCheck, StorageDisk, StorageFault, StorageHarness } from './harness.ts'
-export { brokenStorages, referenceHarness, type BrokenStorage } from './broken.ts'
+export { brokenStorages, type BrokenStorage } from './broken.ts'
 
 /** All checks of this suite. */
 export const storageChecks: readonly StorageCheck[] = Object.freeze([

@@ -20,10 +20,10 @@ import { peerChecks } from './peer-checks.ts'
 
 export type { ClientCheck, ClientEnds, ClientHarness } from './client-harness.ts'
 export { clientChecks } from './client-checks.ts'
-export { brokenClients, loopbackClients, type BrokenClients } from './client-loopback.ts'
+export { brokenClients, type BrokenClients } from './client-loopback.ts'
 export type { ConformanceOptions, TestRunner } from '../test-runner.ts'
 export type { TransportCheck, TransportHarness, TransportHosts } from './harness.ts'
-export { brokenTransports, loopbackTransport, type BrokenTransport } from './broken.ts'
+export { brokenTransports, type BrokenTransport } from './broken.ts'
 
 /** All checks of this suite. */
 export const transportChecks: readonly TransportCheck[] = Object.freeze([

@@ -1,7 +1,8 @@
 // Captures for backups. A capture is a shard's state at one log position, which a backup reads page
 // by page while writes continue. Nothing is copied up front, but values that are overwritten must
 // be kept. Captures are therefore limited in number, and released when their reader goes away.
-import { ByteReader, ByteWriter, QuorateError, fairPool } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import type { Clock, FairPool, MaybePromise, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { kvLimits } from '../limits.ts'

@@ -1,6 +1,6 @@
 // The subscriptions that a host makes for one of its users. They travel on the host's own streams, so the user's
 // permissions and fair share are enforced here.
-import { fairPool } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import type { FairPool, QuorateError, ShardId, Timer, Unsubscribe } from '@quorate/core'
 import type { Access, KvCaller } from '../access/access.ts'
 import { demandOfWatch } from '../access/demands.ts'

@@ -1,9 +1,9 @@
 // A store on another database: the operations, locks and checks of every store, with an engine in the place
 // of shards.
 import { operationNames } from '@quorate/cluster/internal'
-import { QuorateError, createRandom, randomSeed, systemClock } from '@quorate/core'
+import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import type { Clock, Lifecycle, Random } from '@quorate/core'
-import { checkOptionNames } from '@quorate/core/internal'
+import { checkOptionNames, randomSeed } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import type { BackupOptions, KvBackups } from '../backup/backup.ts'
 import type { KvLifetime } from '../kv.ts'

@@ -1,5 +1,5 @@
 // Evaluates the conditions of a transaction, in a shard or in a caller that has read their keys.
-import { compareBytes } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import type { Comparison, Relation } from './command.ts'
 import type { FoundValue } from './result.ts'
 

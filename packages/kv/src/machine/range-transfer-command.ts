@@ -1,6 +1,7 @@
 // The commands that transfer a range of keys from one shard to another: the source yields it, the
 // target receives it in pieces and then owns it, and the source deletes it.
-import { QuorateError, compareBytes } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import type { ByteReader, ByteWriter } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 

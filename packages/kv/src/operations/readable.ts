@@ -1,5 +1,6 @@
 // How entries and events look in `console.log` and `JSON.stringify`: keys and values as text or tuples instead of bytes.
-import { decodeUtf8, isBytes } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import { tupleOf } from '../tuple.ts'
 
 /** The base of entries and events. Their own properties are their data. */

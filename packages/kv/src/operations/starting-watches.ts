@@ -2,9 +2,9 @@
 // to learn its start revision. It would miss a write that overtook that request, and also another client's write that
 // followed a read which had overtaken the request.
 import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
-import { QuorateError, abortError, compareBytes, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
-import { checkSignal } from '@quorate/core/internal'
+import { checkSignal, compareBytes } from '@quorate/core/internal'
 import type { ReadOptions } from '../kv.ts'
 import type { ByteRange } from '../machine/range-transfer-command.ts'
 import type { Router } from '../routing/router.ts'

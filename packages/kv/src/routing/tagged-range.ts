@@ -1,5 +1,5 @@
 // Finds the hash shards that can hold keys of a range: one, if all its keys start with the same complete {tag}.
-import { compareBytes } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import type { Partitioner, ShardId } from '@quorate/core'
 import { prefixEnd } from '../key.ts'
 import type { ByteRange } from '../machine/range-transfer-command.ts'

@@ -7,10 +7,9 @@ import {
   isQuorateError,
   offAbort,
   onAbort,
-  randomSeed,
 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
-import { backoffMs, checkSignal, sleep } from '@quorate/core/internal'
+import { backoffMs, checkSignal, randomSeed, sleep } from '@quorate/core/internal'
 import type { AtomicallyOptions } from '../kv-transaction.ts'
 import type { Footprint } from '../machine/footprint.ts'
 import { retryIfKeysMoved } from '../routing/moved-keys.ts'

@@ -1,6 +1,7 @@
 // Requests of remote clients that a host passes on before it knows of the users, in each order in which it can learn
 // of them.
-import { createEmitter, encodeUtf8, silentLogger, systemClock } from '@quorate/core'
+import { encodeUtf8, silentLogger, systemClock } from '@quorate/core'
+import { createEmitter } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'

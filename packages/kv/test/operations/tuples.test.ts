@@ -2,7 +2,8 @@
 import fc from 'fast-check'
 import { collect } from '@quorate/test-support/kv/contract/context'
 import { describe, expect, test } from 'vitest'
-import { compareBytes, encodeUtf8, flatKey } from '@quorate/core'
+import { encodeUtf8, flatKey } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import { rangeTable } from '@quorate/ring'
 import {
   inspectBackup,

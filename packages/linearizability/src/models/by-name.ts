@@ -64,7 +64,7 @@ export const modelNames: readonly ModelName[] = Object.keys(factories) as ModelN
  *
  * @example
  * ```ts
- * import { isModelName } from '@quorate/linearizability'
+ * import { isModelName } from '@quorate/linearizability/internal'
  *
  * console.log(isModelName('cas-register')) // → true
  * ```

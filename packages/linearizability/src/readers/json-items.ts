@@ -27,7 +27,7 @@ const closeBrace = 0x7d
  *
  * @example
  * ```ts
- * import { JsonItems } from '@quorate/linearizability'
+ * import { JsonItems } from '@quorate/linearizability/internal'
  *
  * const items = new JsonItems()
  * for (const chunk of ['{"a":', '1}\n{"b":2}\n']) {

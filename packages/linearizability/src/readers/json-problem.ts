@@ -24,7 +24,7 @@ const USUAL: readonly (readonly [pattern: RegExp, why: (found: string) => string
  * @param error The error that `JSON.parse` threw.
  * @example
  * ```ts
- * import { jsonProblem } from '@quorate/linearizability'
+ * import { jsonProblem } from '@quorate/linearizability/internal'
  *
  * const text = '{"a": 1,}'
  * try {

@@ -23,7 +23,7 @@ const zero = '0'
  * @throws `SyntaxError` if the text is not JSON.
  * @example
  * ```ts
- * import { parseJson } from '@quorate/linearizability'
+ * import { parseJson } from '@quorate/linearizability/internal'
  *
  * parseJson('[1, 653247040368672701]') // [1, '653247040368672701']
  * ```
@@ -43,7 +43,7 @@ export function parseJson(
  * @throws `SyntaxError` if the text is not JSON.
  * @example
  * ```ts
- * import { parseJsonNumbers } from '@quorate/linearizability'
+ * import { parseJsonNumbers } from '@quorate/linearizability/internal'
  *
  * parseJsonNumbers('{"price":1.50}', (text) => text) // { price: '1.50' }
  * ```

@@ -1,15 +1,14 @@
 // A log in a process that is not one of its hosts.
 import { randomUUID } from 'node:crypto'
 import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
+import { createRandom, QuorateError, silentLogger, systemClock } from '@quorate/core'
 import {
-  createRandom,
-  QuorateError,
+  checkInteger,
   randomSeed,
   readableErrors,
-  silentLogger,
-  systemClock,
-} from '@quorate/core'
-import { checkInteger, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
+  rejectUnknownOptions,
+  requirePart,
+} from '@quorate/core/internal'
 import type { Log } from '../log.ts'
 import { bufferBytesOf, LogClient } from './log-client.ts'
 import type { ClientContext } from './log-calls.ts'

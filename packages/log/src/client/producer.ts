@@ -5,10 +5,9 @@ import {
   checkId,
   encodeUtf8,
   flatKey,
-  isBytes,
   isQuorateError,
 } from '@quorate/core'
-import { checkInteger } from '@quorate/core/internal'
+import { checkInteger, isBytes } from '@quorate/core/internal'
 import { murmur3 } from '@quorate/ring'
 import type { Key, KeyPart } from '@quorate/core'
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, isMissingTopic } from '../checks.ts'

@@ -3,7 +3,7 @@
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { NodeId } from '@quorate/core'
 import { isQuorateError, membersOf, QuorateError } from '@quorate/core'
-import { guardLeave } from '@quorate/runtime'
+import { guardLeave } from '@quorate/runtime/internal'
 import { topicSettings } from '../checks.ts'
 import type { RetentionChange, Topic, TopicOptions } from '../log.ts'
 import type { HostContext } from '../replica/context.ts'

@@ -6,10 +6,11 @@ import { registerBackupSection } from '@quorate/cluster'
 import type { Lineage } from '@quorate/cluster/internal'
 import { ClusterTime, SharedTimers, readinessRuleOf } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
-import { closeAll, defaultLimits, membershipOf, QuorateError } from '@quorate/core'
+import { defaultLimits, membershipOf, QuorateError } from '@quorate/core'
 import {
   addHostedStore,
   checkInteger,
+  closeAll,
   rejectUnknownOptions,
   requirePart,
   sharedState,

@@ -6,9 +6,8 @@
 // fetched the rest. a uses no lease in 1a again, even if the transfer times out, because `takeOver`
 // may still arrive. See test/testdata/transfer.txt.
 import type { NodeId } from '@quorate/core'
-import type { Transfers } from '@quorate/core/algorithm'
-import { awaitsChange, transfers } from '@quorate/core/algorithm'
-import { hasReported, isProvisional } from '@quorate/core/internal'
+import type { Transfers } from '@quorate/core/internal'
+import { awaitsChange, hasReported, isProvisional, transfers } from '@quorate/core/internal'
 import { wakeLeader } from '../leader/rounds.ts'
 import { startPhase1 } from '../prepare.ts'
 import { mayLead } from '../state/capability.ts'

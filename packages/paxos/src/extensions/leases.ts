@@ -8,10 +8,9 @@
 // `prepare` for 2c until 1,020 ms. a counts from the time of sending and subtracts `clockDriftMax`,
 // so its lease ends at 900 ms, before b's grant does.
 //
-// This file is the voter's side. The leader's side is shared with Raft, in @quorate/core/algorithm.
+// This file is the voter's side. The leader's side is shared with Raft, in core/src/algorithm.
 import type { NodeId } from '@quorate/core'
-import { leaseHolds } from '@quorate/core/algorithm'
-import { agreesGone } from '@quorate/core/internal'
+import { agreesGone, leaseHolds } from '@quorate/core/internal'
 import { isSoleVoter } from '../state/capability.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Ballot } from '../wire/ballot.ts'

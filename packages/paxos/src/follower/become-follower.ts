@@ -2,7 +2,7 @@
 // leader.
 import type { NodeId } from '@quorate/core'
 import { assert } from '@quorate/core'
-import { leaderFound, leaderLost, settleTransfer } from '@quorate/core/algorithm'
+import { leaderFound, leaderLost, settleTransfer } from '@quorate/core/internal'
 import type { PaxosState } from '../state/state.ts'
 import type { Ballot } from '../wire/ballot.ts'
 import { scheduleElectionTimer } from './election-timer.ts'

@@ -1,8 +1,8 @@
 // The message of Paxos that asks the leader for a read's index, and the tokens that match its
 // responses.
 import type { NodeId } from '@quorate/core'
-import type { ForwardedRead } from '@quorate/core/algorithm'
-import { drawToken } from '@quorate/core/algorithm'
+import type { ForwardedRead } from '@quorate/core/internal'
+import { drawToken } from '@quorate/core/internal'
 import type { PaxosState } from '../state/state.ts'
 
 /** Sends a read to the leader. */

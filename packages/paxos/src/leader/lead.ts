@@ -2,8 +2,12 @@
 // commands extend that log without another phase 1.
 import type { LogIndex } from '@quorate/core'
 import { assert, membersOf } from '@quorate/core'
-import { abandonTransfer, startHeartbeats } from '@quorate/core/algorithm'
-import { noLeaseDemand, noteElected } from '@quorate/core/internal'
+import {
+  abandonTransfer,
+  noLeaseDemand,
+  noteElected,
+  startHeartbeats,
+} from '@quorate/core/internal'
 import { configurationStarted } from '../follower/become-follower.ts'
 import { stopPull } from '../follower/pull.ts'
 import { Progress } from '../state/progress.ts'

@@ -14,7 +14,7 @@
 // test/testdata/stop-sign-race.txt.
 import type { CallId, LogIndex, Membership, MembershipTarget, NodeId } from '@quorate/core'
 import { isQuorateError, membershipOf, sameMembers } from '@quorate/core'
-import { changeDeadline, membershipPayload } from '@quorate/core/algorithm'
+import { changeDeadline, membershipPayload } from '@quorate/core/internal'
 import { canElect, transfer } from '../extensions/leadership-transfer.ts'
 import type { PendingChange } from '../state/pending.ts'
 import { votersError, workingQuorum } from '../state/quorums.ts'

@@ -1,7 +1,8 @@
 // Proposals: commands are appended in the same step, in order, all or none, or refused at once with
 // a reason. Their outcome follows from the applied entries.
 import type { CallId } from '@quorate/core'
-import { commandEntries, hasRoom, proposedBytes } from '@quorate/core/algorithm'
+import { hasRoom, proposedBytes } from '@quorate/core/algorithm'
+import { commandEntries } from '@quorate/core/internal'
 import { wakeFollower } from '../extensions/hibernation.ts'
 import type { PaxosState } from '../state/state.ts'
 import { appendOwn, broadcastAccept } from './replication.ts'

@@ -1,9 +1,16 @@
 // Heartbeat rounds. A round that a quorum acknowledges in the leader's ballot proves that no newer
 // leader existed when the round was sent. Reads and leases depend on that proof.
 import type { NodeId } from '@quorate/core'
-import type { LeaderRead, ReadBarriers } from '@quorate/core/algorithm'
-import { beginRound, endHibernation, noteConfirmed, readBarriers } from '@quorate/core/algorithm'
-import { echoOf, mayUseLease, reviewDemand } from '@quorate/core/internal'
+import type { LeaderRead, ReadBarriers } from '@quorate/core/internal'
+import {
+  beginRound,
+  echoOf,
+  endHibernation,
+  mayUseLease,
+  noteConfirmed,
+  readBarriers,
+  reviewDemand,
+} from '@quorate/core/internal'
 import type { PendingChange } from '../state/pending.ts'
 import type { Progress } from '../state/progress.ts'
 import { confirmQuorum, prepareQuorum, reachedBy } from '../state/quorums.ts'

@@ -1,8 +1,7 @@
 // The leader's timer: resigns without a quorum, runs the periodic checks of the extensions, and
 // sends heartbeats.
 import type { NodeId } from '@quorate/core'
-import { hibernate, isIdle } from '@quorate/core/algorithm'
-import { isProvisional } from '@quorate/core/internal'
+import { hibernate, isIdle, isProvisional } from '@quorate/core/internal'
 import { mayHibernate } from '../extensions/hibernation.ts'
 import { considerTransfer } from '../extensions/leadership-transfer.ts'
 import { abstain, watchStalledDisk } from '../extensions/stalled-disk.ts'

@@ -2,7 +2,7 @@
 // written separately, a crash could separate them.
 import type { ByteReader, ByteWriter, Codec, LogIndex, Membership } from '@quorate/core'
 import { QuorateError, membershipCodec } from '@quorate/core'
-import { refuseSwitchableMark } from '@quorate/core/algorithm'
+import { refuseSwitchableMark } from '@quorate/core/internal'
 import type { Ballot } from '../wire/ballot.ts'
 import type { Floor } from '../wire/floor.ts'
 import { readFloor, writeFloor } from '../wire/floor.ts'

@@ -2,8 +2,8 @@
 // other fields are grouped by the part of the algorithm that owns them.
 import type { LogIndex, NodeId } from '@quorate/core'
 import { assert } from '@quorate/core'
-import type { Inflight } from '@quorate/core/algorithm'
-import { inflight } from '@quorate/core/algorithm'
+import type { Inflight } from '@quorate/core/internal'
+import { inflight } from '@quorate/core/internal'
 
 // Repeating fewer bytes costs less than the round trip that shows whether they were lost.
 const BACKLOG_BYTES_MIN = 32_768

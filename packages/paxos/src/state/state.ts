@@ -1,5 +1,5 @@
 // The state of one replica, grouped by role: acceptor, learner, proposer and leader, followed by
-// the extensions. The fields are flat because the code shared with Raft (@quorate/core/algorithm)
+// the extensions. The fields are flat because the code shared with Raft (core/src/algorithm)
 // accesses them by name, and so that a step follows no extra pointers.
 import type {
   ConsensusInit,
@@ -12,19 +12,20 @@ import type {
   SnapshotMeta,
   Tracer,
 } from '@quorate/core'
+import type { Outbox } from '@quorate/core/algorithm'
+import { outbox } from '@quorate/core/algorithm'
 import type {
   CatchingUp,
   ConfigHistory,
+  Failover,
   Inflight,
-  Outbox,
+  LeaseDemand,
   PendingReads,
   ReplicaLog,
   Transfer,
   Transferring,
-} from '@quorate/core/algorithm'
-import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
-import type { Failover, LeaseDemand } from '@quorate/core/internal'
-import { noFailover } from '@quorate/core/internal'
+} from '@quorate/core/internal'
+import { inflight, noFailover, pendingReads } from '@quorate/core/internal'
 import type { ResolvedOptions } from '../options.ts'
 import type { Ballot } from '../wire/ballot.ts'
 import type { Floor } from '../wire/floor.ts'

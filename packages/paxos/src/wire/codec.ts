@@ -8,7 +8,7 @@ import {
   membershipCodec,
   snapshotMetaCodec,
 } from '@quorate/core'
-import { readEntries, refuseSwitchableMark, writeEntries } from '@quorate/core/algorithm'
+import { readEntries, refuseSwitchableMark, writeEntries } from '@quorate/core/internal'
 import { readFloor, writeFloor } from './floor.ts'
 import type { HeartbeatReply, PaxosMessage, Promise1b, Pulled } from './messages.ts'
 
@@ -42,15 +42,6 @@ const KINDS = [
  * Encodes and decodes Paxos messages.
  *
  * The payloads of decoded entries are views into the input bytes.
- *
- * @example
- * ```ts
- * import { decode, encode } from '@quorate/core'
- * import { paxosCodec } from '@quorate/paxos'
- *
- * const bytes = encode(paxosCodec, { type: 'nack', config: 1, ballot: 8_225 })
- * const message = decode(paxosCodec, bytes)
- * ```
  *
  * @throws `MALFORMED` if the bytes to decode are not a message of this wire version.
  */

@@ -4,10 +4,11 @@ import type { Entry, EntryKind } from '@quorate/core'
 import { ByteWriter, decode, encode, isQuorateError } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { paxosCodec } from '../../src/wire/codec.ts'
 import { ballotOf, ownerOf, partsOf } from '../../src/wire/ballot.ts'
 import { NO_CONFIGURATION, hardStateCodec } from '../../src/state/hard-state.ts'
 import type { PaxosMessage } from '../../src/index.ts'
-import { paxos, paxosCodec } from '../../src/index.ts'
+import { paxos } from '../../src/index.ts'
 
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 100 })
 const flag = fc.boolean()

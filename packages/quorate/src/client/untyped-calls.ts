@@ -2,7 +2,8 @@
 import type { StoreCallOptions } from '@quorate/cluster'
 import { markedForm, protocolOf } from '@quorate/cluster/internal'
 import type { ShardCalls, StoreDescription } from '@quorate/cluster/internal'
-import { QuorateError, exactJson } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { exactJson } from '@quorate/core/internal'
 import type { CallOptions, Key, ShardId } from '@quorate/core'
 
 const ARGUMENTS_MAX = 256

@@ -3,7 +3,7 @@
 import type { HostIdentity } from '@quorate/cluster/internal'
 import { named } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
-import { closeAll } from '@quorate/core'
+import { closeAll } from '@quorate/core/internal'
 
 /** A step of the start; it adds what it opens to `open`. */
 export type StartStep = (open: Pick<Closeable, 'close'>[]) => Promise<void>

@@ -3,10 +3,9 @@
 import { join } from 'node:path'
 import { recordedAlgorithms, storedLayouts } from '@quorate/cluster/internal'
 import { compareIds, isQuorateError, QuorateError } from '@quorate/core'
-import { isOneOfFew, startRefusal } from '@quorate/runtime/internal'
+import { isOneOfFew, readHostRecord, startRefusal } from '@quorate/runtime/internal'
 import type { HostStorage } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { readHostRecord } from '@quorate/runtime'
 import type { JoinAnswer, JoinRequest } from '../membership/host-directory.ts'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../membership/host-table.ts'
 import {

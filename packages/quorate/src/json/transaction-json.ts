@@ -8,7 +8,7 @@ import type {
   TransactionOp,
   TransactionResult,
 } from '@quorate/kv'
-import { jsonProblem } from '@quorate/linearizability'
+import { jsonProblem } from '@quorate/linearizability/internal'
 import { bytesAsJson, bytesOfJson } from './bytes-json.ts'
 import { CommandEnd } from '../process/exit-codes.ts'
 import { rejectRoundedIds } from './record-json.ts'

@@ -1,5 +1,6 @@
 // Tuple keys as JSON arrays, as people type and read them. The console's page uses this file too.
-import { QuorateError, parseFlatKey } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { parseFlatKey } from '@quorate/core/internal'
 import type { KeyPart } from '@quorate/core'
 import { rejectRoundedIds } from './record-json.ts'
 

@@ -6,7 +6,7 @@ import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/c
 import { shownAddress } from '@quorate/core/internal'
 import type { KvAdmin } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
-import { guardLeave } from '@quorate/runtime'
+import { guardLeave } from '@quorate/runtime/internal'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from './host-table.ts'
 import { checkExpected, isHostEntry, mergeHosts, writeHostFile } from './host-table.ts'
 

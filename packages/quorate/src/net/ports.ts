@@ -2,7 +2,8 @@
 import { once } from 'node:events'
 import type { AddressInfo, Server } from 'node:net'
 import { createServer } from 'node:net'
-import { QuorateError, temporaryListenError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { temporaryListenError } from '@quorate/core/internal'
 
 /**
  * Checks that a port is free.

@@ -4,7 +4,7 @@
 // `starved` field of its heartbeat responses. A transfers leadership to B, which reaches both.
 import type { NodeId } from '@quorate/core'
 import { isMember } from '@quorate/core'
-import { awaitsChange } from '@quorate/core/algorithm'
+import { awaitsChange } from '@quorate/core/internal'
 import { mayTransfer, transfer } from '../leader/transfer.ts'
 import type { RaftState } from '../state/state.ts'
 import { canCommit } from './readmission.ts'

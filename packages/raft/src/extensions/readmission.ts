@@ -1,7 +1,7 @@
 // The leader's side of readmission: excludes a peer that has lost its state, and appends the entry
 // that readmits the peer. lost-state.ts describes the whole exchange.
 import type { NodeId } from '@quorate/core'
-import { catchUpIndex } from '@quorate/core/algorithm'
+import { catchUpIndex } from '@quorate/core/internal'
 import { maybeCommit } from '../leader/commit.ts'
 import { appendMembership } from '../leader/membership.ts'
 import { wakeLeader } from '../leader/rounds.ts'

@@ -1,7 +1,7 @@
 // Detects when a voter is in every quorum, which the rules in two-voter.ts depend on.
 import type { LogIndex, Membership, NodeId } from '@quorate/core'
 import { membersOf } from '@quorate/core'
-import type { ConfigHistory, ReplicaLog } from '@quorate/core/algorithm'
+import type { ConfigHistory, ReplicaLog } from '@quorate/core/internal'
 import type { ResolvedOptions } from '../options.ts'
 
 /** The fields of `RaftState` that are needed here. Importing that class would form a cycle. */

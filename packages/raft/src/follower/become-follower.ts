@@ -1,7 +1,7 @@
 // The transition from any role to follower, including the cleanup when a leader steps down.
 import type { Epoch, NodeId } from '@quorate/core'
 import { assert } from '@quorate/core'
-import { leaderFound, leaderLost, settleTransfer } from '@quorate/core/algorithm'
+import { leaderFound, leaderLost, settleTransfer } from '@quorate/core/internal'
 import { voteForWinner } from '../extensions/two-voter.ts'
 import type { RaftState } from '../state/state.ts'
 import { resetElectionDeadline } from './election-timer.ts'

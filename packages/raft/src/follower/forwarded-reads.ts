@@ -1,7 +1,7 @@
 // A follower's request for a read index, and the tokens that match responses to requests.
 import type { NodeId } from '@quorate/core'
-import type { ForwardedRead } from '@quorate/core/algorithm'
-import { drawToken } from '@quorate/core/algorithm'
+import type { ForwardedRead } from '@quorate/core/internal'
+import { drawToken } from '@quorate/core/internal'
 import type { RaftState } from '../state/state.ts'
 
 /** Sends a read to the leader. */

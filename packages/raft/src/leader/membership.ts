@@ -18,7 +18,7 @@
 // time.
 import type { CallId, Membership, MembershipTarget, NodeId } from '@quorate/core'
 import { isQuorateError, membershipOf, membersOf, sameMembers } from '@quorate/core'
-import { catchUpIndex, changeDeadline, membershipPayload } from '@quorate/core/algorithm'
+import { catchUpIndex, changeDeadline, membershipPayload } from '@quorate/core/internal'
 import { notifyRemovedPeers } from '../extensions/removed-members.ts'
 import { persistPairCommit } from '../extensions/two-voter.ts'
 import { needsUnreachableZone, UNREACHABLE_ZONE } from '../extensions/zones.ts'

@@ -15,8 +15,13 @@
 // A follower asks the leader for the read index, and serves the read itself. A lease replaces step
 // 3; see `isLeased` in rounds.ts. The steps are shared with Paxos, in `ReadBarriers`.
 import type { CallId, LogIndex, NodeId, ReadMode } from '@quorate/core'
-import { expireReads, forwardedWakeAt, forwardRead, tickForwarded } from '@quorate/core/algorithm'
-import { wantLease } from '@quorate/core/internal'
+import {
+  expireReads,
+  forwardedWakeAt,
+  forwardRead,
+  tickForwarded,
+  wantLease,
+} from '@quorate/core/internal'
 import { staleness } from '../extensions/bounded-staleness.ts'
 import { holdRead } from '../extensions/state-transfer.ts'
 import { knowsRole, lacksCommands } from '../extensions/witness.ts'

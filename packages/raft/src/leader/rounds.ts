@@ -1,8 +1,15 @@
 // Heartbeat rounds and the leader lease. Heartbeats keep followers from campaigning. A quorum of
 // responses to one round proves that no later leader had been elected when the round was sent.
-import type { LeaderRead, ReadBarriers } from '@quorate/core/algorithm'
-import { beginRound, endHibernation, noteConfirmed, readBarriers } from '@quorate/core/algorithm'
-import { echoOf, mayUseLease, reviewDemand } from '@quorate/core/internal'
+import type { LeaderRead, ReadBarriers } from '@quorate/core/internal'
+import {
+  beginRound,
+  echoOf,
+  endHibernation,
+  mayUseLease,
+  noteConfirmed,
+  readBarriers,
+  reviewDemand,
+} from '@quorate/core/internal'
 import { readmittedIncarnation } from '../extensions/lost-state.ts'
 import type { Progress } from '../state/progress.ts'
 import { confirmed, electsAlone } from '../state/quorums.ts'

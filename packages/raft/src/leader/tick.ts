@@ -1,7 +1,6 @@
 // The leader's periodic work: check quorum, retries and the next heartbeat round.
 import type { NodeId } from '@quorate/core'
-import { hibernate, isIdle } from '@quorate/core/algorithm'
-import { isProvisional } from '@quorate/core/internal'
+import { hibernate, isIdle, isProvisional } from '@quorate/core/internal'
 import { considerTransfer } from '../extensions/automatic-transfer.ts'
 import { awaitsReadmission } from '../extensions/lost-state.ts'
 import { appendReadmissionEntry } from '../extensions/readmission.ts'

@@ -12,9 +12,8 @@
 // again. After step 3, A uses no lease for the rest of term 4: a delayed `timeoutNow` could get B
 // elected at any moment.
 import type { LogIndex, NodeId } from '@quorate/core'
-import type { Transfers } from '@quorate/core/algorithm'
-import { transfers } from '@quorate/core/algorithm'
-import { hasReported, isProvisional } from '@quorate/core/internal'
+import type { Transfers } from '@quorate/core/internal'
+import { hasReported, isProvisional, transfers } from '@quorate/core/internal'
 import { staysForZone } from '../extensions/zones.ts'
 import { promotable } from '../follower/election-timer.ts'
 import type { Progress } from '../state/progress.ts'

@@ -2,7 +2,7 @@
 // change of algorithm.
 import type { ConsensusRecovery, DurableState, Epoch } from '@quorate/core'
 import { assert, decode, encode } from '@quorate/core'
-import { configHistory } from '@quorate/core/algorithm'
+import { configHistory } from '@quorate/core/internal'
 import { hardStateCodec, noHardState } from './hard-state.ts'
 
 /** Ranks replicas as an election does: by last term, then by length. */

@@ -13,19 +13,20 @@ import type {
   Tracer,
 } from '@quorate/core'
 import { isVoter } from '@quorate/core'
+import type { Outbox } from '@quorate/core/algorithm'
+import { outbox } from '@quorate/core/algorithm'
 import type {
   CatchingUp,
   ConfigHistory,
+  Failover,
   Inflight,
-  Outbox,
+  LeaseDemand,
   PendingReads,
   ReplicaLog,
   Transfer,
   Transferring,
-} from '@quorate/core/algorithm'
-import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
-import type { Failover, LeaseDemand } from '@quorate/core/internal'
-import { noFailover } from '@quorate/core/internal'
+} from '@quorate/core/internal'
+import { inflight, noFailover, pendingReads } from '@quorate/core/internal'
 import { countsEmptyVoters } from '../extensions/two-voter-quorum.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { RaftMessage } from '../wire/messages.ts'
@@ -91,7 +92,7 @@ export type ReplicaContext = Pick<
 
 /**
  * One replica's state. The groups are sections of one flat object: the code shared with Paxos
- * (`@quorate/core/algorithm`) accesses these fields by name, and each access is a single load.
+ * (`core/src/algorithm`) accesses these fields by name, and each access is a single load.
  */
 export class RaftState {
   // --- Environment ---

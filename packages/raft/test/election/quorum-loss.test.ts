@@ -1,7 +1,7 @@
 // What is left of a group becomes the group: read first, then written, then grown again.
 import type { DurableState, Entry, MembershipTarget, NodeId } from '@quorate/core'
 import { decode, encode, isQuorateError, membershipOf, noTracer } from '@quorate/core'
-import { membershipPayload } from '@quorate/core/algorithm'
+import { membershipPayload } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { bestSurvivor, planQuorumLoss } from '../../src/quorum-loss.ts'
 import { hardStateCodec } from '../../src/state/hard-state.ts'

@@ -4,9 +4,9 @@ import type { Entry, EntryKind } from '@quorate/core'
 import { ByteWriter, decode, encode, isQuorateError } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { raftCodec } from '../../src/wire/codec.ts'
 import { hardStateCodec } from '../../src/state/hard-state.ts'
 import type { RaftMessage } from '../../src/index.ts'
-import { raftCodec } from '../../src/index.ts'
 
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 100 })
 const term = fc.integer({ min: 0, max: 2 ** 40 })

@@ -9,7 +9,7 @@ import type {
   NodeId,
 } from '@quorate/core'
 import { createRandom, encode, membershipOf, noTracer, resolveLimits } from '@quorate/core'
-import { membershipPayload } from '@quorate/core/algorithm'
+import { membershipPayload } from '@quorate/core/internal'
 import { CoreCluster } from '@quorate/sim'
 import { describe, expect, test } from 'vitest'
 import { hardStateCodec, noHardState } from '../../src/state/hard-state.ts'

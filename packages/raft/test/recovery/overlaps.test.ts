@@ -1,7 +1,7 @@
 // Two things at once: a message, a snapshot or a call that meets a replica in the middle of something else.
 import type { Entry, Membership, MembershipTarget } from '@quorate/core'
 import { decode, membershipOf } from '@quorate/core'
-import { membershipPayload } from '@quorate/core/algorithm'
+import { membershipPayload } from '@quorate/core/internal'
 import { describe, expect, test } from 'vitest'
 import type { AppendReply, RaftMessage, SnapshotOffer } from '../../src/index.ts'
 import { hardStateCodec } from '../../src/state/hard-state.ts'

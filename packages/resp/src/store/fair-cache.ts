@@ -1,5 +1,5 @@
 // A cache that users share. When it is full, the user who holds the most loses an entry that was long unused.
-import { fairPool } from '@quorate/core'
+import { fairPool } from '@quorate/core/internal'
 import type { FairPool, PoolShare } from '@quorate/core'
 
 /** Values by name, within a total cost. */

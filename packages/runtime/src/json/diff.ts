@@ -1,5 +1,5 @@
 // Finds the changes that turn one tree into another, in steps of bounded size.
-import { exactJson } from '@quorate/core'
+import { exactJson } from '@quorate/core/internal'
 import { arrangeText, deleteText, setText } from './changes.ts'
 import type { Path } from './changes.ts'
 import type { Capture } from './capture.ts'

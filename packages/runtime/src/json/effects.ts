@@ -1,5 +1,5 @@
 // Turns the writes of a draft into changes for the log.
-import { exactJson } from '@quorate/core'
+import { exactJson } from '@quorate/core/internal'
 import { arrangeText, deleteText, setText } from './changes.ts'
 import type { Move } from './changes.ts'
 import { STATE_DEPTH_MAX, TOO_DEEP, checkDense, footprint, withoutPrototypes } from './values.ts'

@@ -19,7 +19,8 @@ import type {
   SnapshotPosition,
   StateMachine,
 } from '@quorate/core'
-import { isDurableStateMachine, isQuorateError, QuorateError as Failure } from '@quorate/core'
+import { isQuorateError, QuorateError as Failure } from '@quorate/core'
+import { isDurableStateMachine } from '@quorate/core/internal'
 import type { ApplyLaneHandlers } from '../lanes/apply-lane.ts'
 import { ApplyLane } from '../lanes/apply-lane.ts'
 import type { CheckpointerContext } from '../snapshot/checkpointer.ts'

@@ -12,13 +12,8 @@ import type {
   SnapshotMeta,
   StateMachine,
 } from '@quorate/core'
-import {
-  isDurableStateMachine,
-  isQuorateError,
-  membersOf,
-  membershipOf,
-  QuorateError,
-} from '@quorate/core'
+import { isQuorateError, membersOf, membershipOf, QuorateError } from '@quorate/core'
+import { isDurableStateMachine } from '@quorate/core/internal'
 import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
 import { withPriority } from '../snapshot/in-turns.ts'
 import type { CommitObserver, GroupGuard } from '../api/guard.ts'

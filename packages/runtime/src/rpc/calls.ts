@@ -10,7 +10,8 @@ import type {
   Random,
   Unsubscribe,
 } from '@quorate/core'
-import { abortError, checkId, isBytes, isQuorateError, QuorateError } from '@quorate/core'
+import { abortError, checkId, isQuorateError, QuorateError } from '@quorate/core'
+import { isBytes } from '@quorate/core/internal'
 import { Arrivals } from './arrivals.ts'
 import type { FrameRecord } from './frame.ts'
 import { failureOf, writeCall, writeFailure, writeResult } from './frame.ts'

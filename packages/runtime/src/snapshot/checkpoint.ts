@@ -1,7 +1,7 @@
 // A checkpoint is a snapshot without state: it records that a durable state machine has flushed up to its index.
 // Cores and storages treat it like any other snapshot. It is never restored and never sent.
 import type { MaybePromise, SnapshotMeta, StateMachine } from '@quorate/core'
-import { isDurableStateMachine } from '@quorate/core'
+import { isDurableStateMachine } from '@quorate/core/internal'
 
 /** The whole content of every checkpoint. */
 export const CHECKPOINT_TEXT =

@@ -1,6 +1,6 @@
 // The disk use of one replica: what a compaction would write and free, and the compaction itself.
 import type { Clock, LogIndex, LogStorage, SnapshotMeta } from '@quorate/core'
-import { isDurableStateMachine } from '@quorate/core'
+import { isDurableStateMachine } from '@quorate/core/internal'
 import type { ReplicaOptions } from '../api/host.ts'
 import type { RetentionContext } from '../snapshot/retention.ts'
 import { Retention } from '../snapshot/retention.ts'

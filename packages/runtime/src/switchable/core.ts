@@ -1,6 +1,7 @@
 // One replica as a pure state machine. It passes each input to the core of its era, and stands in
 // for that core between two eras.
-import { assertNever, noEffects } from '@quorate/core'
+import { noEffects } from '@quorate/core'
+import { assertNever } from '@quorate/core/internal'
 import type {
   AlgorithmChange,
   ConsensusCore,

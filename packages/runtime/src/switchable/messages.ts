@@ -1,15 +1,8 @@
 // The messages of `switchable`, and their codec. Until a replica sees a seal, it sends the messages of
 // its first algorithm unchanged.
-import {
-  ByteReader,
-  QuorateError,
-  assertNever,
-  decode,
-  membershipCodec,
-  snapshotMetaCodec,
-} from '@quorate/core'
+import { ByteReader, QuorateError, decode, membershipCodec, snapshotMetaCodec } from '@quorate/core'
+import { assertNever, readEntries, writeEntries } from '@quorate/core/internal'
 import type { ByteWriter, Codec, Entry, LogIndex, Membership, SnapshotMeta } from '@quorate/core'
-import { readEntries, writeEntries } from '@quorate/core/algorithm'
 import { MARK, algorithmOf, eraCodec, isMarked } from './era.ts'
 import type { Algorithm, Algorithms, Era } from './era.ts'
 

@@ -1,7 +1,7 @@
 // The status of a replica. Between two cores, it follows from the stored log.
 import { isVoter } from '@quorate/core'
 import type { ConsensusStatus, LogIndex, Membership, SnapshotPosition } from '@quorate/core'
-import { configHistory } from '@quorate/core/algorithm'
+import { configHistory } from '@quorate/core/internal'
 import type { SwitchState, Transition } from './state.ts'
 import { epochAt } from './stored-log.ts'
 

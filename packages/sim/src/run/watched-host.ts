@@ -9,7 +9,7 @@ import type {
   Replica,
   StateMachine,
 } from '@quorate/core'
-import { isDurableStateMachine } from '@quorate/core'
+import { isDurableStateMachine } from '@quorate/core/internal'
 import type { Host, ReplicaOptions } from '@quorate/runtime'
 import { InvariantViolation, hold } from '../model/violation.ts'
 import type { GroupWatch } from './group-watch.ts'

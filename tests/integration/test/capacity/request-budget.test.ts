@@ -1,6 +1,5 @@
 // The order and the expiry of turns in a host's request budget.
-import { fairPool } from '@quorate/core'
-import { requestBudget } from '@quorate/core/internal'
+import { fairPool, requestBudget } from '@quorate/core/internal'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
 

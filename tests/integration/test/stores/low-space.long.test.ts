@@ -1,6 +1,7 @@
 // A host with its records in memory, whose disk is nearly full, accepts the deletes that its error advises.
 import { createCluster, defineStore, hostStore, storeAdmin } from '@quorate/cluster'
-import { closeAll, silentLogger } from '@quorate/core'
+import { silentLogger } from '@quorate/core'
+import { closeAll } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'

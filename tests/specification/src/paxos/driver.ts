@@ -1,8 +1,8 @@
 // Turns the events of paxos-group.qnt into inputs of Paxos' cores, and compares the results.
 import { deepStrictEqual, ok } from 'node:assert'
 import type { NodeId } from '@quorate/core'
-import { assertNever, decode, encodeUtf8 } from '@quorate/core'
-import { drawToken } from '@quorate/core/algorithm'
+import { decode, encodeUtf8 } from '@quorate/core'
+import { assertNever, drawToken } from '@quorate/core/internal'
 import type { PaxosMessage } from '@quorate/paxos'
 import { paxos } from '@quorate/paxos'
 import { hardStateCodec } from '../../../../packages/paxos/src/state/hard-state.ts'

@@ -1,7 +1,8 @@
 // Turns the events of raft-group.qnt into inputs of Raft's cores, and compares the results.
 import { deepStrictEqual, ok } from 'node:assert'
 import type { NodeId } from '@quorate/core'
-import { assertNever, decode, defined, encodeUtf8 } from '@quorate/core'
+import { decode, defined, encodeUtf8 } from '@quorate/core'
+import { assertNever } from '@quorate/core/internal'
 import type { RaftMessage } from '@quorate/raft'
 import { raft } from '@quorate/raft'
 import { hardStateCodec, noHardState } from '../../../../packages/raft/src/state/hard-state.ts'

@@ -1,5 +1,5 @@
 // The server of every store (ADR 97): runs a listener, admits its connections, and gives each a session of the store.
-import { QuorateError, fairPool } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type {
   AbortOptions,
   ClientListener,
@@ -8,7 +8,7 @@ import type {
   ListenerContext,
   PoolShare,
 } from '@quorate/core'
-import { responseBudget } from '@quorate/core/internal'
+import { fairPool, responseBudget } from '@quorate/core/internal'
 import { ServedClient } from './served-client.ts'
 import type { ClientContext } from './served-client.ts'
 import type { ServedCall, ServerLimits, Session } from './session.ts'

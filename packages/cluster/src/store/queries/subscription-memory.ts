@@ -1,9 +1,9 @@
 // Enforces two memory limits on the query subscriptions of a host. The subscriptions of each store
 // have a fixed limit. The subscriptions of all stores together may use only a fraction of the
 // host's heap. Each limit is tracked by a pool, which counts the memory in use.
-import { QuorateError, fairPool } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
-import { memoryLimits, spareBytes } from '@quorate/core/internal'
+import { fairPool, memoryLimits, spareBytes } from '@quorate/core/internal'
 
 const STORE_LENGTH_MAX = 67_108_864
 

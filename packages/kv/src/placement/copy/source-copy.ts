@@ -1,7 +1,7 @@
 // Copies the keys of one source shard to their targets while the source serves them. A feed reports the keys that change
 // meanwhile. If the feed is lost, or an earlier attempt has left keys in the targets, both sides are compared.
 import { forEvery } from '@quorate/cluster/internal'
-import { compareBytes } from '@quorate/core'
+import { compareBytes } from '@quorate/core/internal'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../../key.ts'
 import type { RawKey } from '../../key.ts'

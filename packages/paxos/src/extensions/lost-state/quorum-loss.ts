@@ -2,7 +2,7 @@
 // change of algorithm.
 import type { ConsensusRecovery, DurableState } from '@quorate/core'
 import { assert, decode, encode } from '@quorate/core'
-import { configHistory } from '@quorate/core/algorithm'
+import { configHistory } from '@quorate/core/internal'
 import { NO_CONFIGURATION, hardStateCodec } from '../../state/hard-state.ts'
 import type { Ballot } from '../../wire/ballot.ts'
 import { ballotOf, roundOf } from '../../wire/ballot.ts'

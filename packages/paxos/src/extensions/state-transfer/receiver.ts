@@ -6,7 +6,7 @@
 // snapshot must be later than slot 20, because the applied index only moves forward.
 import type { CallId, LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import { membersOf } from '@quorate/core'
-import { leaderFound } from '@quorate/core/algorithm'
+import { leaderFound } from '@quorate/core/internal'
 import { becomeFollower } from '../../follower/become-follower.ts'
 import { scheduleElectionTimer } from '../../follower/election-timer.ts'
 import type { PendingRefill } from '../../state/pending.ts'

@@ -1,6 +1,6 @@
 // sim: clusters on a virtual clock, network and disk, from a seed: many seeds, or one again.
 import type { Command } from 'commander'
-import { randomSeed } from '@quorate/core'
+import { randomSeed } from '@quorate/core/internal'
 import type { SimulateOptions } from '@quorate/sim'
 import {
   diagram,

@@ -1,6 +1,7 @@
 // One chaos run: starts a cluster, runs clients and faults for a time, heals everything, and reads it all back.
 import { setMaxListeners } from 'node:events'
-import { QuorateError, closeAll, createRandom } from '@quorate/core'
+import { QuorateError, createRandom } from '@quorate/core'
+import { closeAll } from '@quorate/core/internal'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import type { ListTransaction } from '@quorate/linearizability'

@@ -3,8 +3,8 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 import type { ScryptOptions } from 'node:crypto'
 import type { FairPool } from '@quorate/core'
-import { QuorateError, fairPool } from '@quorate/core'
-import { FairQueue } from '@quorate/core/internal'
+import { QuorateError } from '@quorate/core'
+import { fairPool, FairQueue } from '@quorate/core/internal'
 import type { KvSecret } from '@quorate/kv'
 
 /** 32 MiB, and about a fifth of a second. */

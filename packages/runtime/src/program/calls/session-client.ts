@@ -4,7 +4,8 @@
 //
 // Commands to the same key take effect in call order. A command's predecessor is this client's
 // previous command to the same key.
-import { QuorateError, abortError, exactJson, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, isQuorateError } from '@quorate/core'
+import { exactJson } from '@quorate/core/internal'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { answered, timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
