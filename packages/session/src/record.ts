@@ -16,10 +16,7 @@ export interface LiveSession<S> {
   readonly expiresAt: number
 }
 
-/**
- * Release 0.1.0 renews sessions without updating `expires`, so the expiry has its own field. The field is in the
- * cookie because the libraries drop it there when a process of that release saves the session.
- */
+/** The expiry has its own field, because `expires` may be absent, or older than the TTL of a stored session. */
 interface SessionRecord {
   readonly cookie: AnySession['cookie'] & { storeExpiresAt?: number }
 }

@@ -167,7 +167,7 @@ describe('expiry', () => {
     },
   )
 
-  it('keeps a session that release 0.1.0 renewed without updating its cookie', async () => {
+  it('keeps a session whose TTL was renewed without updating its cookie', async () => {
     await kv.put('session/1', JSON.stringify(sessionOf({ user: 'ada' }, -HOUR)), { ttlMs: HOUR })
     expect(await open().get('1')).toMatchObject({ user: 'ada' })
   })

@@ -31,7 +31,7 @@ export async function startFixedPlacement(
     if (failed !== undefined) throw failed.reason
   }
   await startEach(true)
-  // Data of release 0.1.0 has no stored layout: the groups themselves are the evidence.
+  // If the host record has no layout, the groups themselves are the evidence.
   const matches = shards.every(({ shard, owners, isStored }) =>
     owners.includes(host.id)
       ? store.replica(shard)?.replica.consensus().membership.voters.toSorted().join() ===

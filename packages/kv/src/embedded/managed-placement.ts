@@ -41,7 +41,7 @@ async function keepUsersOnDisk(store: Store, hadUsers: boolean): Promise<void> {
   const stored = await storedUsers.load(
     ({ users }) => users?.every(([, { tokens }]) => Array.isArray(tokens)) === true,
   )
-  // A crash or a release before 0.3.0 may have left the record behind when the users were removed.
+  // A crash may have left the record behind when the users were removed.
   if (stored !== undefined && hadUsers) access.recall(stored)
   const save = (): void => storedUsers.save(access.stored)
   store.onClose(access.onChange(save))

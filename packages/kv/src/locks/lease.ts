@@ -76,7 +76,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
   #hasEnded = false
   #failure: unknown
   #releasing: Promise<void> | undefined
-  /** Whether renewals keep the version. They change it on engines and on hosts before 0.2.0. */
+  /** Whether renewals keep the version. They change it on engines. */
   #keepsVersions: boolean
 
   constructor(

@@ -15,7 +15,7 @@ const RETRY_MS = 100
 interface Finished {
   /** The period's number since 1970. */
   readonly period: number
-  /** The length of that period; absent in records of releases before 0.1.0. */
+  /** The length of that period; a stored record without it has the length that the caller gives. */
   readonly periodMs?: number
   /** The fencing token of the run. */
   readonly fence: number

@@ -29,9 +29,8 @@ export async function validateReads(
       router.query(shard, { type: 'validate', ...check }, options, WHAT).then(
         ({ verdict }) => verdict,
         (error: unknown) => {
-          // A host before 0.3.0 cannot decode the request, in its shard or in its permission check.
-          if (isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED'))
-            return 'unknown'
+          // An engine cannot validate reads.
+          if (isQuorateError(error, 'NOT_SUPPORTED')) return 'unknown'
           throw error
         },
       ),

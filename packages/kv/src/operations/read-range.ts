@@ -1,6 +1,6 @@
 // Lists or counts a range of stored keys over all shards, whether they are hash slots or sorted ranges.
 import { KeysMovedError } from '@quorate/cluster/internal'
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { ScanOptions } from '../kv.ts'
 import { kvLimits } from '../limits.ts'
@@ -15,7 +15,6 @@ import { FETCHES_MAX, mergedScan } from './scan.ts'
 import type { Page } from './scan.ts'
 import { afterWatchStarts } from './starting-watches.ts'
 
-type CountedPage = Page & { readonly omitted?: number | undefined }
 type PageReader = (shard: ShardId, part: RangeQuery, within?: CallOptions) => Promise<Page>
 
 /** The entries of a range, in order. The bounds in `options` are ignored. */
@@ -69,28 +68,12 @@ export async function countRange(
   options: ScanOptions<unknown>,
 ): Promise<number> {
   await afterWatchStarts(router, range, options, async () => {})
-  let hostsCount = true
-  const page = async (
-    shard: ShardId,
-    part: RangeQuery,
-    within: CallOptions,
-  ): Promise<CountedPage> => {
-    const countOnly = hostsCount
-    try {
-      return await router.query(shard, { type: 'range', ...part, countOnly }, within, 'count')
-    } catch (error) {
-      // A host before 0.2.0 cannot decode the request, in its shard or in its permission check. It lists the keys instead.
-      const isOlder = isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')
-      if (!countOnly || !isOlder) throw error
-      hostsCount = false
-      return page(shard, part, within)
-    }
-  }
   const keys = { ...range, keysOnly: true, limit: kvLimits.pageEntriesMax }
   const countIn = async (shard?: ShardId): Promise<number> => {
     let count = 0
     const counting: PageReader = async (from, part, within = options) => {
-      const answer = await page(from, part, within)
+      const query = { type: 'range', ...part, countOnly: true } as const
+      const answer = await router.query(from, query, within, 'count')
       count += answer.omitted ?? 0
       return answer
     }

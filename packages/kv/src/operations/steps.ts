@@ -13,8 +13,7 @@ import type { AbsentCondition, IntegerCondition, KvCondition } from '../kv-trans
 const KEEP_VERSION = Symbol('keepVersion')
 
 /**
- * A touch that changes no version and causes no watch event. Engines, and hosts before 0.2.0, refuse it with
- * `NOT_SUPPORTED`.
+ * A touch that changes no version and causes no watch event. Engines refuse it with `NOT_SUPPORTED`.
  */
 export function renewalStep(key: Key, ttlMs: number): TransactionStep {
   const step = { type: 'touch', key, ttlMs, [KEEP_VERSION]: true } as const
@@ -54,8 +53,7 @@ export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep
 }
 
 /**
- * Adds to a number, which gets a TTL if it is new. It uses only commands of the first 0.0.0 build, so that
- * every store supports it.
+ * Adds to a number, which gets a TTL if it is new. It uses only basic steps, so that every engine supports it.
  */
 export function countingBody(
   format: ValueFormat<never, unknown>,

@@ -1,5 +1,5 @@
 // Runs the conditions and steps of `transact`, or of an atomic batch, over several shards.
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { AtomicallyOptions } from '../kv-transaction.ts'
 import type { Op, TransactionBody } from '../machine/command.ts'
 import { footprintOf } from '../machine/footprint.ts'
@@ -29,14 +29,7 @@ export function transactAcrossShards(
   return untilCommitted<TransactOutcome>(context, options, async (attempt) => {
     if (!attempt.takesTurn(conflict)) return { conflict, awaitsTurn: true }
     const parts = partsOf(context.router, body)
-    const committed = await commit(attempt, parts, true).catch((cause: unknown) => {
-      if (parts.size === 1 || !isQuorateError(cause, 'NOT_SUPPORTED')) throw cause
-      // Programs written for releases before 0.2.0 handle this code, and must keep working during an upgrade.
-      throw new QuorateError('CROSS_SHARD', cause.message, {
-        cause,
-        details: { shards: parts.size },
-      })
-    })
+    const committed = await commit(attempt, parts, true)
     if (committed === undefined) return { conflict }
     attempt.endTurn()
     const { succeeded, revision, shards } = committed

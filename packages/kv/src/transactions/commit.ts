@@ -170,7 +170,7 @@ class Commit {
 
   async #commitAlone(): Promise<Committed | undefined> {
     const { id, router } = this.#attempt
-    // Engines, and hosts before 0.2.0, know no phases.
+    // The phase ends a reservation. Engines grant none, and know no phases.
     const phase = hasReservations(router) ? ({ type: 'commit', id } as const) : undefined
     const result = await this.#sendPart(this.#primary, phase)
     if (result.vote?.status === 'rejected') return undefined

@@ -15,12 +15,12 @@ const RANGES_MAX = 1_024
 const NOTHING: Footprint = { keys: new Map(), ranges: [] }
 const WHAT = 'the reservation of a transaction'
 
-/** The stores, by their routes, whose hosts have granted a reservation and so know all phases. */
-const upgraded = new WeakSet<object>()
+/** The stores, by their routes, that have granted a reservation. An engine never does. */
+const reserving = new WeakSet<object>()
 
-/** Whether the hosts of a store are known to support reservations. */
+/** Whether a store has ever granted a reservation. */
 export function hasReservations(router: Router): boolean {
-  return upgraded.has(router.routes)
+  return reserving.has(router.routes)
 }
 
 /** Both footprints, the later one first, since reservations omit what does not fit into a request. */
@@ -44,7 +44,7 @@ export class Reservations {
     this.#id = id
   }
 
-  /** Reserves in shard order, which rules out deadlock. Does nothing on engines and on hosts before 0.2.0. */
+  /** Reserves in shard order, which rules out deadlock. Does nothing on engines. */
   async acquire(
     wanted: Footprint,
     bytesMax: number,
@@ -67,13 +67,11 @@ export class Reservations {
         for (let isGranted = false; !isGranted;) {
           ;({ isGranted } = await router.query(shard, query, await optionsFor(shard), WHAT))
         }
-        upgraded.add(router.routes)
+        reserving.add(router.routes)
       }
       this.#granted = wanted
     } catch (error) {
-      // With users, a host before 0.2.0 reports a query that it cannot check as malformed.
-      if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
-        throw error
+      if (!isQuorateError(error, 'NOT_SUPPORTED')) throw error
       this.#held.clear()
     }
   }

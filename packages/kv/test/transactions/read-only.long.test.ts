@@ -139,17 +139,15 @@ describe.each([
     expect(await interrupted(bank, event)).toMatchObject({ ...expected, hasLocked: true })
   })
 
-  test.each(['NOT_SUPPORTED', 'MALFORMED'] as const)(
-    'locks validate if an older host responds with %s',
-    async (code) => {
-      const bank = await openBank()
-      beforeValidation(bank.kv, () => Promise.reject(new QuorateError(code, 'unknown query')))
-      expect(await interrupted(bank, () => bank.accounts.put('y', 1))).toMatchObject({
-        y: 1,
-        hasLocked: true,
-      })
-    },
-  )
+  test('locks validate if the store does not support the validation', async () => {
+    const bank = await openBank()
+    const refusal = new QuorateError('NOT_SUPPORTED', 'unknown query')
+    beforeValidation(bank.kv, () => Promise.reject(refusal))
+    expect(await interrupted(bank, () => bank.accounts.put('y', 1))).toMatchObject({
+      y: 1,
+      hasLocked: true,
+    })
+  })
 })
 
 test('a read-only transact reads again after a conflict', async () => {

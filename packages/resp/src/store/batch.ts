@@ -18,7 +18,6 @@ export class Batch {
   /** The units of all runs. */
   readonly #units: readonly Unit[]
   readonly #deadline: number
-  readonly #hasOlderHost: boolean
   /** What it has read. After an eviction, its next read fails. */
   readonly #memory: PoolShare
 
@@ -27,13 +26,11 @@ export class Batch {
     runs: readonly Run[],
     units: readonly Unit[],
     deadline: number,
-    hasOlderHost: boolean,
   ) {
     this.#context = context
     this.#runs = runs
     this.#units = units
     this.#deadline = deadline
-    this.#hasOlderHost = hasOlderHost
     this.#memory = context.responses.open(units[0]?.user, () => {})
   }
 
@@ -126,7 +123,7 @@ export class Batch {
   async #put(): Promise<readonly Outcome[]> {
     const view = this.#view()
     const outcomes = await this.#apply(this.#units, view)
-    const steps = view.steps(!this.#hasOlderHost)
+    const steps = view.steps()
     if (shardOfRun(this.#context, this.#units) === undefined) {
       // Unlike `transact`, it resolves at the commit point, one disk sync before all shards have applied it.
       await this.#context.kv.atomically(
@@ -162,7 +159,7 @@ export class Batch {
         this.#memory.set(0)
         const view = await this.#load(units, tx)
         const outcomes = await this.#apply(units, view)
-        for (const step of view.steps(!this.#hasOlderHost)) tx.finishKey(step)
+        for (const step of view.steps()) tx.finishKey(step)
         return outcomes
       },
       { ...this.#options(), lifetimes: true },

@@ -8,18 +8,24 @@ import type { Reply } from '../protocol/replies.ts'
 import { Batch } from './batch.ts'
 import { failureOf, partlyApplied } from './failures.ts'
 import { REPLY_BYTES_MAX } from './view.ts'
-import { isValidKey, shardOfRun } from './work.ts'
+import { isValidKey } from './work.ts'
 import type { DataCall, Outcome, Run, Unit, WorkContext } from './work.ts'
 
-/** How long a timeout, or the refusal of a host before 0.2.0, is remembered. */
+/** How long a timeout is remembered. */
 const MEMORY_MS = 10_000
 const KEYS_AT_A_TIME = 256
+const REFUSALS = new Set([
+  'CROSS_SHARD',
+  'INVALID_ARGUMENT',
+  'NO_SPACE',
+  'NOT_SUPPORTED',
+  'UNAUTHORIZED',
+])
 
 /** Executes batches on the store. */
 export class Executor {
   readonly #context: WorkContext
   #timedOutMs = Number.NEGATIVE_INFINITY
-  #unsupportedMs = Number.NEGATIVE_INFINITY
 
   constructor(context: WorkContext) {
     this.#context = context
@@ -36,19 +42,11 @@ export class Executor {
     const units: Unit[] = []
     for (const run of runs) units.push(...run)
     const [first] = units as [Unit]
-    const hasOlderHost = context.clock.now() - this.#unsupportedMs < MEMORY_MS
-    const needsSplit =
-      units.some(({ signal }) => signal !== first.signal) ||
-      (hasOlderHost && units.length > 1 && shardOfRun(context, units) === undefined)
-    if (needsSplit) return this.#split(runs, deadline)
+    if (units.some(({ signal }) => signal !== first.signal)) return this.#split(runs, deadline)
     let outcomes: readonly Outcome[]
     try {
-      outcomes = await new Batch(context, runs, units, deadline, hasOlderHost).execute()
+      outcomes = await new Batch(context, runs, units, deadline).execute()
     } catch (error) {
-      if (isUnsupported(error) && !hasOlderHost) {
-        this.#unsupportedMs = context.clock.now()
-        return this.execute(runs, deadline)
-      }
       if (isOverBudget(error) && runs.length > 1) return this.#inTurn(runs, deadline)
       const isRefused = isRefusal(error)
       if (isRefused && units.length > 1) return this.#split(runs, deadline)
@@ -132,10 +130,6 @@ function halves<T>(items: readonly T[]): readonly [T[], T[]] {
   return [items.slice(0, middle), items.slice(middle)]
 }
 
-function isUnsupported(error: unknown): boolean {
-  return isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'CROSS_SHARD')
-}
-
 function isOverBudget(error: unknown): boolean {
   return isQuorateError(error) && error.details['reason'] === 'response-budget'
 }
@@ -144,9 +138,7 @@ function isOverBudget(error: unknown): boolean {
 function isRefusal(error: unknown): boolean {
   if (!isQuorateError(error)) return false
   if (error.code === 'LIMIT_EXCEEDED') return !error.retryable || isOverBudget(error)
-  return (
-    isUnsupported(error) || ['INVALID_ARGUMENT', 'NO_SPACE', 'UNAUTHORIZED'].includes(error.code)
-  )
+  return REFUSALS.has(error.code)
 }
 
 /** Whether a batch that is over the budget has also read more than any batch may. */

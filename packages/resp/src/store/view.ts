@@ -229,17 +229,14 @@ export class View {
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
 
-  /** The changes, one for each key. Hosts before 0.2.0 refuse absolute times. */
-  steps(withAbsoluteTimes: boolean): WriteStep[] {
+  /** The changes, one for each key. */
+  steps(): WriteStep[] {
     return [...this.#changes.values()].map(({ key, held, keeps, touches }) => {
       if (held === undefined) return { type: 'delete', key }
       const { value, expiresAtMs: time } = held
       const ttlMs = time && Math.min(time - this.nowMs, LIFETIME_MAX_MS)
       const isAbsolute =
-        withAbsoluteTimes &&
-        time !== undefined &&
-        time < LIFETIME_MAX_MS &&
-        this.absoluteTimes.has(time)
+        time !== undefined && time < LIFETIME_MAX_MS && this.absoluteTimes.has(time)
       const expiresAtMs = isAbsolute ? time : undefined
       if (touches)
         return { type: 'touch', key, ttlMs: ttlMs ?? Number.POSITIVE_INFINITY, expiresAtMs }

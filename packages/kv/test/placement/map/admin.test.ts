@@ -60,7 +60,7 @@ class AdminFixture {
       if (request.op === 'change')
         return apply(this.machine, encodeChange(request.command, request.operation))
       if (request.op === 'outcome') return encodeAnswerJson(this.machine.outcome(request.operation))
-      if (request.op === 'weights') throw new QuorateError('MALFORMED', 'as release 0.2.0 responds')
+      if (request.op === 'weights') return json(null)
       return json(request.op === 'placement' ? this.machine.placement : { shard })
     }
     this.admin = kvAdmin({
@@ -217,17 +217,6 @@ describe('kv.admin', () => {
       'compare,2,true',
       'compare,0,false',
     ])
-  })
-
-  test.each([
-    ['MALFORMED', 'NOT_SUPPORTED'],
-    ['TIMEOUT', 'TIMEOUT'],
-  ] as const)('maps %s to %s for commands that older hosts lack', async (fails, code) => {
-    const { admin } = Object.assign(new AdminFixture(), { fails })
-    for (const name of ['users', 'compareReplicas', 'changeUsers']) {
-      const call = { ...COMMANDS, ...OTHERS }[name] as Call
-      await expect(call(admin, {})).rejects.toMatchObject({ code })
-    }
   })
 
   test.each([
