@@ -31,7 +31,7 @@ export interface ProposeOptions extends CallOptions {
    * Declares that the command is a batch of this many operations, 1 to 65,535, which count
    * separately towards `pendingCallsMax` and the next snapshot.
    *
-   * A replica of release 0.1.0 stops at such an entry. Cannot be combined with `forward`.
+   * Cannot be combined with `forward`.
    */
   readonly batchSize?: number | undefined
 }

@@ -2,7 +2,6 @@
 // when a connection is lost or made, and twice a second.
 import type { Gauge, Replica, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { renamedGauge } from '../gauges.ts'
 
 const LOOK_EVERY_MS = 500
 
@@ -19,8 +18,7 @@ export interface RedundancyContext {
 /** Keeps the metric; ends with what is returned. */
 export function watchRedundancy(context: RedundancyContext): Unsubscribe {
   const { host, store, replicas, held } = context
-  const gauge: Gauge = renamedGauge(
-    host.metrics,
+  const gauge: Gauge = host.metrics.gauge(
     'kv_shards_under_replicated',
     'shards with a replica on this host and too few reachable voters',
     { store },

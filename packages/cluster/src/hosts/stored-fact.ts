@@ -42,7 +42,7 @@ export class StoredFact<T> {
   /** The stored value; `undefined` if it is absent or unreadable. Call it before {@link save}. */
   async load(isValid: (value: Partial<T>) => boolean): Promise<T | undefined> {
     try {
-      const bytes = await this.#host.record?.(this.#name).read()
+      const bytes = await this.#host.record(this.#name).read()
       if (bytes === undefined) return undefined
       this.#latest = this.#durable = decodeUtf8(bytes)
       const value = JSON.parse(this.#durable) as T | null
@@ -88,7 +88,7 @@ export class StoredFact<T> {
   }
 
   async #write(text: string): Promise<void> {
-    await this.#host.record?.(this.#name).write(encodeUtf8(text))
+    await this.#host.record(this.#name).write(encodeUtf8(text))
     this.#durable = text
   }
 }

@@ -2,7 +2,6 @@
 // replicas; its replicas are replaced much later.
 import type { Gauge, NodeId, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { renamedGauge } from '../gauges.ts'
 
 const LOOK_EVERY_MS = 250
 const SUSPECT_AFTER_MS = 500
@@ -32,8 +31,7 @@ export class Suspicion {
   constructor(context: SuspicionContext) {
     this.#context = context
     const { host, store } = context
-    this.#gauge = renamedGauge(
-      host.metrics,
+    this.#gauge = host.metrics.gauge(
       'kv_hosts_suspect',
       'hosts that have been unreachable for longer than suspect-after',
       { store },

@@ -98,7 +98,7 @@ export class Exchange {
   /** Sends this host's record to every connected peer. */
   broadcast(): void {
     const { host } = this.#context.store
-    for (const peer of host.reachablePeers?.() ?? []) this.#greet(peer)
+    for (const peer of host.reachablePeers()) this.#greet(peer)
   }
 
   /** Asks a peer again, with backoff. */

@@ -43,7 +43,7 @@ export class HistoryWatch {
       host,
       run: random.uint32().toString(36),
       stored: isValid ? history : undefined,
-      unopened: host.stored?.(),
+      unopened: host.stored(),
       contacts: exchange.contacts,
       isActive: () =>
         this.halted === undefined &&

@@ -1,6 +1,5 @@
 // Tells operators about moves: how many are in flight, how much they copy, and why they are stuck.
 import type { Counter, Gauge } from '@quorate/core'
-import { renamedGauge } from '../gauges.ts'
 import type { JobReport } from '../hosts/administration.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { allShards } from '../map/shards.ts'
@@ -20,8 +19,7 @@ export class MoveReports {
   constructor(store: PlacedStore, detector: FailureDetector) {
     const { metrics } = store.host
     const labels = { store: store.name }
-    this.#pending = renamedGauge(
-      metrics,
+    this.#pending = metrics.gauge(
       'kv_moves_pending',
       'replica moves in flight; reported by the shard map leader',
       labels,

@@ -30,7 +30,7 @@ export async function groupView(
   const { membership, leader, appliedIndex } = status
   const isJoint = membership.outgoing.length > 0
   const settled = !isJoint && (await hasCommittedMembers(replica, status, timeoutMs))
-  const reached = host.reachablePeers?.()
+  const reached = host.reachablePeers()
   return { leader: leader ?? replica.id, membership, settled, behind, reached, appliedIndex }
 }
 

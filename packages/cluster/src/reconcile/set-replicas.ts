@@ -26,7 +26,7 @@ const REFETCH: CallOptions = { timeoutMs: 5_000 }
 /** This host's replicas of sets. They have their own queue, so that they never delay the store's shards. */
 export class SetReplicas extends LocalReplicas {
   /** The groups from before this start that have not been dropped. */
-  readonly #stored = new Set(this.context.store.host.stored?.())
+  readonly #stored = new Set(this.context.store.host.stored())
   /** The shards that are known to have no data here, by set. */
   readonly #clean = new Map<number, Set<ShardId>>()
   /** The shards whose replica has stopped, or does not open, because its data is corrupt. */

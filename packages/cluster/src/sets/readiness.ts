@@ -91,7 +91,7 @@ export class ReadinessRule {
       .filter(({ kind }) => kind.startsWith('store-'))
       .map(({ opened }) => opened.replica)
     // A new or drained host forwards all requests.
-    if (replicas.length === 0 && custom.length === 0 && host.reachablePeers?.().length === 0)
+    if (replicas.length === 0 && custom.length === 0 && host.reachablePeers().length === 0)
       found.push({ code: 'NO_QUORUM', message: 'this host has no replicas and reaches no peer' })
     // The shard map alone serves no data: it counts only on a host without shards.
     const keys = replicas.filter(({ group }) => !group.endsWith('-map'))

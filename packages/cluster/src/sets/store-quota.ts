@@ -228,7 +228,7 @@ export class StoreQuota {
    * @throws QuorateError `NO_SPACE`
    */
   admit(shard: ShardId, bytes: number, isLimitedUser: boolean = false, ratio: number = 1): void {
-    this.#store.host.checkDiskSpace?.(this.#sizes.votersOf(shard))
+    this.#store.host.checkDiskSpace(this.#sizes.votersOf(shard))
     const pending = this.#reservedBytes - (this.#reserved.get(shard) ?? 0) + bytes
     for (const host of this.#sizes.votersOf(shard)) {
       const space = this.#spaceOn(host, isLimitedUser ? END_USER_RATIO : ratio)

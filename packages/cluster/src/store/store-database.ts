@@ -274,8 +274,8 @@ export class StoreDatabase {
    * Returns the shards for which this host has a log. The list includes the shards of other stores.
    * That is harmless, because the database has no state for them under this store's prefix.
    */
-  #storedShards(): readonly ShardId[] | undefined {
-    return this.#cluster.host.stored?.().flatMap((group) => {
+  #storedShards(): readonly ShardId[] {
+    return this.#cluster.host.stored().flatMap((group) => {
       const [, set, index] = /-s(\d+)-(\d+)$/.exec(group) ?? []
       const shard = shardNumber(Number(set), Number(index))
       return this.#group(shard) === group ? [shard] : []

@@ -255,7 +255,7 @@ describe('a move', () => {
         '0: complete',
       ])
       expect(await world.check()).toEqual([])
-      expect(world.metrics).toMatchObject({ kv_moves_pending: 0, kv_moves_pending_count: 0 })
+      expect(world.metrics).toMatchObject({ kv_moves_pending: 0 })
     },
   )
 

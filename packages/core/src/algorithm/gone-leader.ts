@@ -9,7 +9,7 @@ import type { Epoch, NodeId } from '../ids.ts'
 import type { Random } from '../random.ts'
 import { LEASELESS } from './lease-demand.ts'
 
-/** The stamp that turns a heartbeat response into a report. Releases up to 0.5.0 ignore the response. */
+/** The stamp that turns a heartbeat response into a report. */
 export const GONE_STAMP: number = LEASELESS
 /** The stamp that withdraws a report. */
 export const BACK_STAMP: number = GONE_STAMP + 1

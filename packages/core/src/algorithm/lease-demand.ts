@@ -7,10 +7,7 @@
 import type { Leasing } from './lease.ts'
 import { leaseHolds } from './lease.ts'
 
-/**
- * Added to the echo of a leaseless heartbeat. No stamp is this large, so releases up to 0.5.0 ignore
- * the echo, whereas they would reject a new flag.
- */
+/** Added to the echo of a leaseless heartbeat. No stamp is this large, so the two cannot be confused. */
 export const LEASELESS: number = 2 ** 48
 
 /** A leader keeps its lease for this many election timeouts after the last lease read. */

@@ -13,7 +13,7 @@ export async function startFixedPlacement(
 ): Promise<void> {
   const { host, partitioner } = store
   const { state, layout } = identity.record
-  const stored = new Set(host.stored?.())
+  const stored = new Set(host.stored())
   const shards = shardsOf(partitioner).map(({ owners }, shard) => {
     return { shard, owners, isStored: stored.has(store.group(shard)) }
   })
@@ -52,10 +52,9 @@ export async function startFixedPlacement(
 function checkShardCount(store: Store, lastOwned: ShardId): void {
   const { host, name, partitioner } = store
   const ofShard = new RegExp(`^${name}-(\\d+)$`)
-  const last = (host.stored?.() ?? []).reduce(
-    (most, group) => Math.max(most, Number(ofShard.exec(group)?.[1] ?? -1)),
-    -1,
-  )
+  const last = host
+    .stored()
+    .reduce((most, group) => Math.max(most, Number(ofShard.exec(group)?.[1] ?? -1)), -1)
   const hasWrites = store.replicas().some((replica) => replica.consensus().lastIndex > 1)
   if (last < store.routes.all.length && (last >= lastOwned || !hasWrites)) return
   const message =

@@ -35,7 +35,7 @@ test('the database of another store is refused, and both stay as they are', asyn
 async function records(cluster: TestCluster): Promise<{ any: string; token: string }> {
   const { host } = await cluster.start('a')
   const any = `kv-disk-${crc32c(encodeUtf8('a')).toString(16).padStart(8, '0')}`
-  const token = host.stored?.().find((group) => group.startsWith('kv-disk-') && group !== any)
+  const token = host.stored().find((group) => group.startsWith('kv-disk-') && group !== any)
   await cluster.kill('a')
   return { any, token: token as string }
 }
@@ -54,7 +54,7 @@ test.each([
     const { kv, host } = await cluster.start('a', { rejoin })
     expect((await kv.get('key', patient))?.text()).toBe('store 1')
     // The start after the operator has deleted the mark of the repair needs them.
-    expect(host.stored?.()).toEqual(expect.arrayContaining([names.any, names.token]))
+    expect(host.stored()).toEqual(expect.arrayContaining([names.any, names.token]))
   },
 )
 

@@ -79,19 +79,18 @@ describe('nothing is left', () => {
     expect(clock.pending).toBe(0)
   })
 
-  test.each([
-    'kv_hosts_suspect_count',
-    'kv_clock_offset_seconds',
-    'kv_shards_under_replicated_count',
-  ])('of a store whose metric %s is refused', async (name) => {
-    refusedMetric = name
-    await expect(createKv(options)).rejects.toThrow(name)
-    refusedMetric = undefined
-    const kv = await createKv(options)
-    await kv.close()
-    await host.close()
-    expect(clock.pending).toBe(0)
-  })
+  test.each(['kv_hosts_suspect', 'kv_clock_offset_seconds', 'kv_shards_under_replicated'])(
+    'of a store whose metric %s is refused',
+    async (name) => {
+      refusedMetric = name
+      await expect(createKv(options)).rejects.toThrow(name)
+      refusedMetric = undefined
+      const kv = await createKv(options)
+      await kv.close()
+      await host.close()
+      expect(clock.pending).toBe(0)
+    },
+  )
 
   test('of a managed store whose last step of the start fails', async () => {
     const managed = { ...options, managed: {} }

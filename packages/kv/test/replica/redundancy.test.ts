@@ -28,7 +28,7 @@ describe('a shard with too few replicas', () => {
     const text = (all.get(id) as PrometheusMetrics).text()
     return Number(new RegExp(`^${name}\\{[^}]*\\} (\\d+)$`, 'm').exec(text)?.[1])
   }
-  const short = (id: string): number => metric(id, 'kv_shards_under_replicated_count')
+  const short = (id: string): number => metric(id, 'kv_shards_under_replicated')
 
   test('is told of in the turn in which the loss of a host is noticed, and after it is back', async () => {
     await open()
@@ -70,16 +70,16 @@ describe('a shard with too few replicas', () => {
     await eventually(settled)
     const suspects = async (): Promise<string> =>
       (await kv.status()).hosts.flatMap(({ id, suspect }) => (suspect ? [id] : [])).join()
-    await eventually(() => metric('a', 'kv_hosts_suspect_count') === 0)
+    await eventually(() => metric('a', 'kv_hosts_suspect') === 0)
     expect(await suspects()).toBe('')
     const { version } = await kv.admin.placement()
     await cluster.kill('c')
-    await eventually(() => metric('a', 'kv_hosts_suspect_count') === 1)
-    await eventually(() => metric('b', 'kv_hosts_suspect_count') === 1)
+    await eventually(() => metric('a', 'kv_hosts_suspect') === 1)
+    await eventually(() => metric('b', 'kv_hosts_suspect') === 1)
     expect(await suspects()).toBe('c')
     expect(short('a')).toBeGreaterThan(0)
     await cluster.start('c')
-    await eventually(() => metric('a', 'kv_hosts_suspect_count') === 0)
+    await eventually(() => metric('a', 'kv_hosts_suspect') === 0)
     expect(await suspects()).toBe('')
     expect((await kv.admin.placement()).version).toBe(version)
   })

@@ -76,8 +76,8 @@ export function seekLeaderAt(r: RaftState, peer: NodeId): void {
 /** Asks all possible members to wake their leader, or to elect one. */
 export function seekLeader(r: RaftState): void {
   r.mark('raft/hibernation/leader-sought')
-  // Skip the known leader, which may be behind a slow link: up to 0.3.0, it would resend its
-  // entries. During a repair, ask it too, because it may be hibernating.
+  // Skip the known leader, which may only be behind a slow link.
+  // During a repair, ask it too, because it may be hibernating.
   const spared = r.contacts.length > 0 ? r.id : r.leader
   for (const id of new Set([...membersOf(r.membership), ...r.contacts])) {
     if (id !== r.id && id !== spared) r.out.send(id, { type: 'wake', term: r.term })

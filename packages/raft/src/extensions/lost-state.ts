@@ -35,8 +35,7 @@ export function becomeReadmitted(r: RaftState, leader: NodeId): void {
  * the readmission and block a group that needs this vote.
  *
  * A learner that lacks commands also reports the number, so that it is restored before it becomes a
- * voter. A voter that lacks commands counts like a witness; early 0.0.0 builds promoted witnesses to
- * such voters.
+ * voter. A voter that lacks commands counts like a witness.
  */
 export function lostIncarnation(r: RaftState): number {
   return r.hasLostState || r.durableSeq < r.readmittedSeq || (!r.isVoter && mustRestore(r))

@@ -14,7 +14,7 @@ import type {
 import { decode, encode, encodeUtf8, decodeUtf8, QuorateError } from '@quorate/core'
 import { isPromise } from '../time/waiting.ts'
 
-/** Stands for `undefined`. Release 0.2.0 reads it as `null`. */
+/** Stands for `undefined`. It is valid JSON that `JSON.stringify` never produces. */
 const UNDEFINED_JSON = 'null '
 
 /** The codecs and functions of a {@link typedStateMachine}. */

@@ -8,7 +8,7 @@ import type { Calls } from '../rpc/calls.ts'
 import { decodeGroupRequest, encodeGroupRequest } from '../rpc/group-request.ts'
 import { escaped } from './default-logger.ts'
 
-/** The service that tells why a replica has no vote. Releases up to 0.5.0 refuse the call, and are left out. */
+/** The service that tells why a replica has no vote. */
 export const ADMISSION_SERVICE = 'quorate-admission'
 /** The time before the first request to a voter, and between two requests. An ordinary election ends sooner. */
 const ASK_EVERY_MS = 2_000

@@ -1,7 +1,6 @@
 // Detects silent hosts for hibernating groups, which have no heartbeats (ADR 11). One probe per peer serves all groups.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Clock, GroupId, NodeId, Timer } from '@quorate/core'
-import { lacksService } from '../rpc/calls.ts'
 import type { Calls } from '../rpc/calls.ts'
 import { retry } from '../time/retry.ts'
 import { ignore } from '../time/waiting.ts'
@@ -70,7 +69,7 @@ export class Liveness {
     }
   }
 
-  /** Any frame is a sign of life, including the error with which release 0.3.0 responds to a probe. */
+  /** Any frame is a sign of life. */
   heard(from: NodeId): void {
     if (this.#watches.size === 0) return
     for (const { peers } of this.#watches.values()) {
@@ -90,9 +89,7 @@ export class Liveness {
     for (const id of members) {
       retry(clock, 'waking a follower', { signal, timeoutMs: Infinity }, async (attempt) => {
         if (!peers.has(id)) return
-        await calls.call(id, SERVICE, encodeUtf8(group), attempt).catch((error: unknown) => {
-          if (!lacksService(error)) throw error
-        })
+        await calls.call(id, SERVICE, encodeUtf8(group), attempt)
       }).catch(ignore)
     }
   }

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { Calls } from '../rpc/calls.ts'
 
-/** The service that reports a host's write latency. Releases up to 0.2.0 refuse the call, and are left out. */
+/** The service that reports a host's write latency. */
 export const LATENCY_SERVICE = 'quorate-latency'
 
 /** A host becomes slow above this latency and this multiple of its peers', and recovers below half of either. */

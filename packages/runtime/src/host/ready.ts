@@ -13,7 +13,7 @@ const TIMEOUT_MS = 60_000
 const POLL_MS = 25
 
 /**
- * See `StartedHost.ready`.
+ * See `Host.ready`.
  *
  * @param obstacle - what the host itself is waiting for; throws if the host has closed
  */

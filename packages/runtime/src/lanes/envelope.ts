@@ -5,7 +5,7 @@ import type { Entry, Random } from '@quorate/core'
 import type { BytePool } from '@quorate/core/internal'
 
 const VERSION = 1
-/** Adds a batch size. Releases before 0.2.0 stop at this version instead of misreading the command (ADR 66). */
+/** The version of an envelope that also has a batch size (ADR 66). */
 const BATCH_VERSION = 2
 const HEADER_BYTES = 9
 /** The largest batch size, which has two bytes. */

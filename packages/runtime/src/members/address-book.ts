@@ -19,7 +19,6 @@ import type {
   Transport,
 } from '@quorate/core'
 import type { GuardHandle } from '../api/guard.ts'
-import { lacksService } from '../rpc/calls.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { Obstructed } from '../time/retry.ts'
 
@@ -220,7 +219,7 @@ export class AddressBook {
     const { clock, logger, peers } = this.#context
     if (this.#entries.size === 0 || !peers.has(peer)) return
     this.exchange(peer).catch((error: unknown) => {
-      if (this.#isClosed || lacksService(error)) return
+      if (this.#isClosed) return
       logger.debug({ peer, error }, 'the exchange of addresses will be retried')
       this.#retries.get(peer)?.cancel()
       this.#retries.set(

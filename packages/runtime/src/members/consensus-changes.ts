@@ -2,7 +2,6 @@
 import { QuorateError, decodeUtf8, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, GroupId, NodeId } from '@quorate/core'
 import { checkSignal, checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
-import { lacksService } from '../rpc/calls.ts'
 import { retry } from '../time/retry.ts'
 import { timeoutOf } from '../time/waiting.ts'
 import type { AddressContext, MemberReplica } from './address-book.ts'
@@ -74,15 +73,7 @@ export class ConsensusChanges {
     const { id, peers, calls } = this.#context
     if (to !== id && !peers.has(to))
       throw new QuorateError('UNAVAILABLE', `host ${to} is unreachable`)
-    await calls
-      .call(to, SERVICE, encodeUtf8(JSON.stringify(request)), options)
-      .catch((error: unknown) => {
-        if (!lacksService(error)) throw error
-        throw new QuorateError(
-          'NOT_SUPPORTED',
-          `host ${to} runs release 0.4.0 or earlier, and cannot change its algorithm; upgrade it`,
-        )
-      })
+    await calls.call(to, SERVICE, encodeUtf8(JSON.stringify(request)), options)
   }
 
   async #changeAtLeader(replica: MemberReplica, name: string, timeoutMs: number): Promise<void> {

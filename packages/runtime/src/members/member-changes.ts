@@ -17,7 +17,6 @@ import {
 } from '@quorate/core/internal'
 import { conflictingSpans } from '../history/commit-history.ts'
 import type { Span } from '../history/commit-history.ts'
-import { lacksService } from '../rpc/calls.ts'
 import { isTransient, retry } from '../time/retry.ts'
 import { ignore, timeoutOf, within } from '../time/waiting.ts'
 import type { AddressBook, AddressContext, MemberReplica } from './address-book.ts'
@@ -51,9 +50,9 @@ interface Check {
   readonly type: 'check'
   readonly group: GroupId
   readonly members: readonly NodeId[]
-  /** The version of the membership. Release 0.4.0 omits it. */
-  readonly version?: number
-  /** The group's `requiredAlgorithms`. Release 0.5.0 ignores them. */
+  /** The version of the membership. */
+  readonly version: number
+  /** The group's `requiredAlgorithms`. */
   readonly algorithms?: readonly string[] | undefined
   /** Release 0.8.0 omits it. */
   readonly past?: Past
@@ -68,7 +67,7 @@ interface Probe {
 
 type Request = Change | Check | Probe | { readonly type: 'membership'; readonly group: GroupId }
 
-/** The response to `membership`. Release 0.4.0 omits `isJoining`. */
+/** The response to `membership`. */
 type MembershipReport = Membership & { readonly isJoining?: boolean | undefined }
 
 export class MemberChanges {
@@ -226,7 +225,7 @@ export class MemberChanges {
       const message = `host ${id} is not reachable at its address; start it first, without a store of its own, and with ${members.join(', ')} among its peers`
       throw new QuorateError('UNAVAILABLE', message)
     }
-    await this.#book.exchange(id, left()).catch((error: unknown) => rethrow(id, error))
+    await this.#book.exchange(id, left())
     return membership
   }
 
@@ -242,7 +241,7 @@ export class MemberChanges {
       .map((host) =>
         this.#book.exchange(host, options, adding).then(
           () => [host],
-          (error: unknown) => (lacksService(error) ? rethrow(host, error) : []),
+          () => [],
         ),
       )
     return [self, ...(await Promise.all(exchanges)).flat()]
@@ -275,8 +274,7 @@ export class MemberChanges {
         if (to === leader) leaderFailure = error as Error
         // The timeout must give the leader's reason, and not that another voter does not lead.
         else if (isTransient(error)) throw leaderFailure ?? error
-        if (to === leader || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
-        throw new QuorateError('UNAVAILABLE', error.message)
+        throw error
       }
     }
     return retry(this.#context.clock, what, options, attempt, replica).catch((cause: Error) => {
@@ -290,9 +288,7 @@ export class MemberChanges {
     const { id, peers, calls } = this.#context
     if (to !== id && !peers.has(to))
       throw new QuorateError('UNAVAILABLE', `host ${to} is unreachable`)
-    const response = await calls
-      .call(to, SERVICE, encodeUtf8(JSON.stringify(request)), options)
-      .catch((error: unknown) => rethrow(to, error))
+    const response = await calls.call(to, SERVICE, encodeUtf8(JSON.stringify(request)), options)
     return JSON.parse(decodeUtf8(response))
   }
 
@@ -366,8 +362,7 @@ export class MemberChanges {
   #canVote(voter: NodeId, group: GroupId, options: CallOptions): Promise<boolean> {
     return this.#ask(voter, { type: 'membership', group }, options).then(
       (report) => (report as MembershipReport).isJoining !== true,
-      // A host of release 0.3.0 has responded.
-      (error: unknown) => isQuorateError(error, 'NOT_SUPPORTED'),
+      () => false,
     )
   }
 }
@@ -384,10 +379,4 @@ export function checkAddress(id: NodeId, address: unknown): void {
   if (typeof address === 'string' && address.length <= ADDRESS_LENGTH_MAX) return
   const message = `the address of host ${id} must be a string of at most ${ADDRESS_LENGTH_MAX} characters, such as "ws://10.0.0.4:7001"`
   throw new QuorateError('INVALID_ARGUMENT', message)
-}
-
-function rethrow(host: NodeId, error: unknown): never {
-  if (!lacksService(error)) throw error
-  const message = `host ${host} runs release 0.3.0 or earlier; upgrade it, or use setPeer and changeMembership`
-  throw new QuorateError('NOT_SUPPORTED', message)
 }

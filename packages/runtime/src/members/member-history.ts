@@ -4,7 +4,7 @@
 // the group is its own, and not a separate group of the same name. Logs are compacted, so they cannot keep the history.
 //
 // A change appends only its own groups. The record is rewritten once the changes cover half of all groups, so the cost of
-// a change does not depend on their number. Release 0.6.0 reads only the record, which is therefore also rewritten at close.
+// a change does not depend on their number.
 import { decodeUtf8, encodeUtf8, isId } from '@quorate/core'
 import type { GroupId, Logger, NodeId } from '@quorate/core'
 
@@ -27,7 +27,7 @@ export interface HistoryContext {
 interface HistoryRecord {
   readonly format: number
   readonly groups: readonly (readonly [GroupId, readonly NodeId[]])[]
-  /** Release 0.6.0 omits it when it rewrites the record, and leaves outdated changes behind. */
+  /** Whether the changes that follow belong to this record. Without it, they are outdated. */
   readonly isContinued?: boolean | undefined
 }
 
@@ -90,11 +90,10 @@ export class MemberHistory {
     await this.#saving
   }
 
-  /** Resolves once the record is complete. */
+  /** Resolves once every change is stored. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#saving
-    if ((this.#appended ?? 0) > 0) await this.#write()
   }
 
   #delete(group: GroupId): void {
@@ -112,7 +111,7 @@ export class MemberHistory {
     const { append, replace, logger } = this.#context
     const changes = [...this.#changed].map((group) => [group, this.of(group)] as const)
     const appended = (this.#appended ?? Infinity) + changes.length
-    const isAppend = !this.#isClosed && 2 * appended <= this.#groups.size
+    const isAppend = 2 * appended <= this.#groups.size
     const isEmpty = this.#groups.size === 0
     this.#changed.clear()
     this.#appended = undefined

@@ -120,7 +120,7 @@ export async function answerForward(
     group: GroupId,
   ) => ((command: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined,
 ): Promise<Uint8Array> {
-  // An empty request asks whether this host applies the effects of commands. Release 0.2.0 rejects it as malformed.
+  // With an empty request, a host of release 0.8.0 asks whether this one applies the effects of commands.
   if (request.length === 0) return request
   const reader = new ByteReader(request)
   const group = reader.text()

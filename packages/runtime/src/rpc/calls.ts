@@ -196,8 +196,7 @@ export class Calls {
     if (!this.#isNew(from, id)) return
     const served = this.#services.get(service)
     const connection = this.#arrivals.get(from)
-    // On a later connection the number may belong to another call: releases before 0.1.0 count from 1 at
-    // each start.
+    // The caller gives up its calls when the connection ends, so a later connection carries no response.
     const isAwaited = (): boolean => this.#arrivals.get(from) === connection
     const fail = (error: unknown): void => {
       if (isAwaited()) this.#outbox.append(from, 'fast', (w) => writeFailure(w, id, error))
@@ -253,7 +252,7 @@ export class Calls {
   }
 }
 
-/** Whether a call has failed because the other host lacks the service. Only the message says so, in every release. */
+/** Whether a call has failed because the other host lacks the service. Release 0.8.0 says so only in the message. */
 export function lacksService(error: unknown): boolean {
   return isQuorateError(error, 'UNAVAILABLE') && error.message.includes('has no service')
 }

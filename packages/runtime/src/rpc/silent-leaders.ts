@@ -5,9 +5,9 @@ import type { CallOptions, Clock, GroupId, NodeId, Timer } from '@quorate/core'
 import { ignore } from '../time/waiting.ts'
 import { decodeGroupRequest, encodeGroupRequest } from './group-request.ts'
 
-/** Responds with the leader of a group, or with nothing. Releases up to 0.6.0 lack the service. */
+/** Responds with the leader of a group, or with nothing. */
 export const LEADER_SERVICE = 'quorate-leader'
-/** Pings the named host, and responds with 1 if that responds, or else 0. Releases up to 0.6.0 lack the service. */
+/** Pings the named host, and responds with 1 if that responds, or else 0. */
 export const PROBE_SERVICE = 'quorate-probe'
 const CHECK_MS = 200
 /** The checks without a frame after which a host is silent. Counting them excuses a pause of this process. */

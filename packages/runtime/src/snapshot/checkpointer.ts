@@ -144,8 +144,6 @@ export class Checkpointer {
       if (stream === undefined || this.#stopped || this.#hasFull()) return
       // The core may have ignored the checkpoint.
       if (index === undefined || this.#newest?.index !== index) return
-      // Releases up to 0.2.0 start only on a state that is beyond its checkpoint, so the next one is due at once.
-      this.#entriesSince = Infinity
       this.#stream = stream
       this.#hold = this.#newHold()
       const ended = stream.ended.then(() => undefined)

@@ -27,7 +27,7 @@ export interface LeaderlessContext {
   reachable(peer: NodeId): boolean
 }
 
-/** Whether a majority of the voters reports that it reaches no leader. A host before 0.1.0 reports nothing. */
+/** Whether a majority of the voters reports that it reaches no leader. */
 export async function isLeaderless(
   context: LeaderlessContext,
   voters: readonly NodeId[],

@@ -7,7 +7,7 @@ import type { Calls } from '../rpc/calls.ts'
 import { ignore } from '../time/waiting.ts'
 import { innerMessage } from '../switchable/messages.ts'
 
-/** The service that receives the notices. Release 0.1.0 refuses the call and sends none. */
+/** The service that receives the notices. */
 export const SPACE_SERVICE = 'quorate-space'
 
 /** A notice expires unless it is repeated: its sender may have restarted on a larger disk. */

@@ -87,7 +87,7 @@ describe('options that there are not', () => {
     const own = parts()
     const host = await createHost({ ...own, rejoin: true })
     const consensus = scriptedConsensus()
-    host.guard?.({
+    host.guard({
       name: 'store',
       owns: () => true,
       admits: () => true,

@@ -14,7 +14,7 @@ it('a replica that failed to open does not prevent an automatic rejoin', async (
   const storage = scriptedStorage()
   const host = await createHost({ id: 'a', clock, storage, transport })
   onTestFinished(() => host.close())
-  host.guard?.({
+  host.guard({
     name: 'store',
     owns: () => false,
     admits: () => true,

@@ -130,7 +130,7 @@ describe('the replicas of a host', () => {
     const groups = () => [{ id: 'g' }, { id: 'h' }] as never
     const storage = { ...scriptedStorage(), mayLackGroups: true, groups }
     const { host, open } = await world().start('a', {}, storage)
-    expect([host.stored?.(), host.stores('h'), host.stores('i')]).toEqual([['g', 'h'], true, false])
+    expect([host.stored(), host.stores('h'), host.stores('i')]).toEqual([['g', 'h'], true, false])
     expect([
       host.mayLackGroups,
       (await open({ isNew: false })).core.init.bootstrap?.voters,
@@ -156,10 +156,10 @@ describe('peers', () => {
     const events: unknown[] = []
     host.on('peer', ({ peer, state }) => events.push([peer, state, host.reachable(peer)]))
     const b = await start('b')
-    expect([host.reachablePeers?.(), host.reachable('a')]).toEqual([['b'], true])
+    expect([host.reachablePeers(), host.reachable('a')]).toEqual([['b'], true])
     await b.host.close()
     await clock.settle()
-    expect([host.reachablePeers?.(), ...events]).toEqual([
+    expect([host.reachablePeers(), ...events]).toEqual([
       [],
       ['b', 'reachable', true],
       ['b', 'unreachable', false],

@@ -98,7 +98,7 @@ export class Deployment {
   /** Starts a new host and adds it through a member. */
   async add(id: NodeId, via: Member): Promise<Member> {
     const { members } = via.plan
-    const peers = [...new Set([via.id, ...(via.host.reachablePeers?.() ?? [])])]
+    const peers = [...new Set([via.id, ...via.host.reachablePeers()])]
     const member = await this.start(id, { members, peers, via })
     if (member.store === undefined) await via.add(id, member.address, PATIENCE)
     return member
@@ -124,7 +124,7 @@ export class Deployment {
 /** Waits until the hosts have all of their data in service. */
 export async function caughtUp(...members: readonly Member[]): Promise<void> {
   for (const { cluster, host } of members) {
-    if (cluster === undefined) await host.ready?.(PATIENCE)
+    if (cluster === undefined) await host.ready(PATIENCE)
     else await eventually(() => cluster.hasCaughtUp(), Boolean, 50)
   }
 }

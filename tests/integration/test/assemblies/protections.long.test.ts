@@ -96,7 +96,7 @@ scenario(
     const b = await hosts.start('b')
     await replicatedOn(a, b, c)
     await c.set('second', PATIENCE)
-    expect(twin.host.reachablePeers?.()).toEqual([])
+    expect(twin.host.reachablePeers()).toEqual([])
 
     await c.close()
     expect(await twin.has('second', PATIENCE)).toBe(true)

@@ -255,7 +255,7 @@ describe.each([
     const inserted = await world.fill(INSERT)
     expect(await world.write(INSERT)).toMatchObject({ details: { hosts: ['h2'] } })
     expect(world.disks[2]?.freeBytes).toBeGreaterThan(2 * SEGMENT)
-    expect(() => world.hosts[0]?.checkDiskSpace?.(['h1', 'h2'])).toThrow('disk of host h2')
+    expect(() => world.hosts[0]?.checkDiskSpace(['h1', 'h2'])).toThrow('disk of host h2')
     for (let count = 0; count < inserted; count++) expect(await world.write(DELETE)).toBe('ok')
     await world.clock.advance(5_000)
     expect(await world.write(INSERT)).toBe('ok')

@@ -417,7 +417,7 @@ describe(`reads and blobs, SOAK_SEED=${seed}`, () => {
         const to = name.slice(-1)
         const others = HOSTS.filter((id) => id !== to)
         const received = (): number =>
-          others.reduce((sum, id) => sum + sim.host(to)!.receivedBytes!(id), 0)
+          others.reduce((sum, id) => sum + sim.host(to)!.receivedBytes(id), 0)
         const link = { atMs: 0, kind: 'narrow', to, bytesPerSecond: 125_000, forMs: 2_000 } as const
         sim.plan(others.map((from) => ({ ...link, from })))
         await pass(1)

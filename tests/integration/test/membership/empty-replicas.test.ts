@@ -279,7 +279,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await world.start(['c'])
       await startOn('old')
       await expect(add('b')).rejects.toThrow('its disk was replaced')
-      expect(world.hosts['c']!.stored?.()).toEqual(['g'])
+      expect(world.hosts['c']!.stored()).toEqual(['g'])
     })
 
     test('returns to the replaced disk after setPeer', async () => {

@@ -218,7 +218,7 @@ describe('a host that comes back', () => {
     await hosts.stop('c')
     await rm(hosts.directory('c'), { recursive: true })
     const { host } = await hosts.start('c')
-    await host.ready?.()
+    await host.ready()
     expect([host.reachable('a'), host.reachable('b')]).toContain(true)
     expect(await hosts.add(2)).toBe(3)
     await hosts.stop('c')

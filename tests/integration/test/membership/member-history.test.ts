@@ -1,10 +1,9 @@
-// The member history costs a constant amount per change, and release 0.6.0 can read and write its record.
-import { decodeUtf8, encodeUtf8, noMetrics, silentLogger, systemClock } from '@quorate/core'
+// The member history costs a constant amount per change, and survives a restart.
+import { encodeUtf8, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
 import { expect, onTestFinished, test } from 'vitest'
 import {
   historyRecord,
-  readHostRecord,
   writeHostRecord,
 } from '../../../../packages/runtime/src/host/record-storage.ts'
 import {
@@ -52,13 +51,11 @@ test('changes and drops survive a crash', async () => {
   expect(groups.filter((group) => restarted.of(group).join() !== 'a,b')).toEqual(['g1000'])
 })
 
-test('a close leaves every history in the record that release 0.6.0 reads', async () => {
-  const { storage, groups, history } = await withChanges(20)
+test('a close waits until the last change is stored', async () => {
+  const { history, open } = await withChanges(20)
+  history.add('g1000', ['c'])
   await history.close()
-  expect(JSON.parse(decodeUtf8((await readHostRecord(storage, MEMBER_HISTORY))!))).toMatchObject({
-    format: 1,
-    groups: groups.map((group) => [group, ['a', 'b']]),
-  })
+  expect((await open()).of('g1000')).toEqual(['a', 'b', 'c'])
 })
 
 test('a record of release 0.6.0 opens, and supersedes the changes before it', async () => {

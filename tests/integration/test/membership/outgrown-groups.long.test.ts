@@ -71,7 +71,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await start(['d'])
       await restartEmpty(['a'], ['a'])
       await expect(add('a')).rejects.toThrow('according to host d')
-      expect(world.hosts['d']!.stored?.()).not.toContain('quorate-members-host')
+      expect(world.hosts['d']!.stored()).not.toContain('quorate-members-host')
     })
 
     test('a wiped initial voter joins although its peers open their replicas late', async () => {

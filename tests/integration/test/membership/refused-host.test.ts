@@ -18,7 +18,7 @@ async function expectReasonOnC(world: ManualHosts, reason: string): Promise<void
     () => group.read(({ total }) => total, options),
     () => group.replica.readBarrier('quorum', options),
     () => group.replica.propose(Uint8Array.of(1), options),
-    () => host.ready!(options),
+    () => host.ready(options),
   ]
   for (const call of calls) {
     const message = String(await world.run(call()).catch(String))

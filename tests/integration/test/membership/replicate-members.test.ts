@@ -278,5 +278,5 @@ test('over WebSockets, a missing or invalid address and the removal of the last 
   await expect(group.addMember('b', undefined as never)).rejects.toThrow('must be a string')
   await expect(group.addMember('b', 'no URL')).rejects.toThrow('must be a ws:// URL')
   await expect(group.removeMember('a')).rejects.toMatchObject({ code: 'INVALID_MEMBERSHIP' })
-  expect(host.stored?.()).toEqual(['g'])
+  expect(host.stored()).toEqual(['g'])
 })

@@ -141,7 +141,7 @@ test('an idle host finds a hung disk by writing its host record again', async ()
   const hardState = Uint8Array.of(7)
   a.storage.groups = () => [{ id: 'kv-host' }] as never
   a.storage.recovered = { ...a.storage.recovered, hardState }
-  await a.host.guard!({ name: 'kv', obstacle: () => undefined } as never).read()
+  await a.host.guard({ name: 'kv', obstacle: () => undefined } as never).read()
   a.storage.auto = false
   await clock.advance(17_000)
   expect(a.storage.written).toMatchObject([{ hardState }])

@@ -49,6 +49,6 @@ const shard = store.use(jobs).shard(0, CALL)
 answerParent(async (_, name, [label]) => {
   if (name === 'verify') return store.kv.cluster!.admin.verify({ restore: false, ...CALL })
   if (name === 'put') return void (await store.kv.put('key', 'value', CALL))
-  if (name === 'peers') return store.host.reachablePeers?.()
+  if (name === 'peers') return store.host.reachablePeers()
   return shard[name as 'work'](label as string)
 })

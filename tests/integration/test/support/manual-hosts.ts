@@ -3,7 +3,7 @@
 import { createRandom, silentLogger } from '@quorate/core'
 import type { ConsensusFactory, HostStorage, Transport, TransportHandlers } from '@quorate/core'
 import { createHost, replicate } from '@quorate/runtime'
-import type { Host, HostOptions, ReplicatedGroup, StartedHost } from '@quorate/runtime'
+import type { Host, HostOptions, ReplicatedGroup } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
@@ -25,7 +25,7 @@ export const counter: { initial: State; commands: Commands } = {
 
 export class ManualHosts {
   readonly clock: SettlingClock = settlingClock()
-  readonly hosts: Record<string, StartedHost> = {}
+  readonly hosts: Record<string, Host> = {}
   readonly counters: Record<string, Counter> = {}
   /** The peers of each host's transport, with their addresses. */
   readonly peers: Record<string, Map<string, string>> = {}

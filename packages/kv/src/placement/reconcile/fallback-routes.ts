@@ -164,7 +164,8 @@ export class FallbackRoutes {
 function storedShards({ name, host, routes }: Store): readonly ShardId[] {
   const ofShard = new RegExp(`^${name}-(0|[1-9]\\d*)$`)
   const count = routes.ranged ? SHARD_NUMBERS_MAX : routes.all.length
-  return (host.stored?.() ?? [])
+  return host
+    .stored()
     .map((group) => Number(ofShard.exec(group)?.[1]))
     .filter((shard) => shard < count)
 }

@@ -135,7 +135,7 @@ test('a host starts although its record of having left the map cannot be read', 
   await cluster.kv('a').put('k', 'v', patient)
   await admin.drain('a', patient)
   await eventually(() => cluster.hosts.get('a')?.host.stores('kv-map') === false)
-  const stored = cluster.hosts.get('a')?.host.stored?.() ?? []
+  const stored = cluster.hosts.get('a')?.host.stored() ?? []
   await cluster.kill('a')
   cluster.damage('a', stored.find((group) => group.startsWith('kv-left-')) as string)
   const { kv, host } = await cluster.start('a')

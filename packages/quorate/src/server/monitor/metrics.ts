@@ -18,14 +18,7 @@ export interface HostMetrics {
 /** Makes the measurements of a host. */
 export function hostMetrics(): HostMetrics {
   const all: PrometheusMetrics = prometheusMetrics()
-  // The store has some gauges under two names; the older ones end like parts of a histogram.
-  const unused = prometheusMetrics()
-  const metrics: Metrics = {
-    counter: (...args) => all.counter(...args),
-    gauge: (name, ...rest) => (name.endsWith('_count') ? unused : all).gauge(name, ...rest),
-    histogram: (...args) => all.histogram(...args),
-  }
-  return { ...tapActivity(metrics), served: all }
+  return { ...tapActivity(all), served: all }
 }
 
 /** Reports every measurement to several collectors. */

@@ -115,7 +115,7 @@ export class Schedule {
   }
 
   #watchReady(host: Host): void {
-    host.ready!({ timeoutMs: Infinity }).then(
+    host.ready({ timeoutMs: Infinity }).then(
       () => this.#ready.add(host.id),
       (error: unknown) => this.#sim.fail(error),
     )

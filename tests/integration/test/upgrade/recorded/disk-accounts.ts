@@ -202,7 +202,7 @@ export async function expectAll(subject: Subject, notes: Notes, source?: Source)
     const rest = (await timersOf(accounts)).filter(({ id }) => id !== 'distant')
     const failed = rest.filter(({ state }) => state === 'failed')
     // Among three hosts, an election can cost a transfer its only attempt.
-    if (failed.length > 0 && store?.host.reachablePeers?.().length) await retry()
+    if (failed.length > 0 && store?.host.reachablePeers().length) await retry()
     else expect(failed).toEqual([])
     return rest.length === 0
   }

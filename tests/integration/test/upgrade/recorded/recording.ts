@@ -7,7 +7,7 @@ import { silentLogger, systemClock } from '@quorate/core'
 import type { Clock, ConsensusFactory, Logger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
-import type { Host, HostOptions, StartedHost } from '@quorate/runtime'
+import type { Host, HostOptions } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import type { Owned } from '@quorate/test-support/system/temporary-directory'
@@ -124,7 +124,7 @@ export class Recording {
     directory: string,
     peers: readonly string[] = IDS,
     options: Partial<HostOptions> = {},
-  ): Promise<StartedHost> {
+  ): Promise<Host> {
     const transport = webSockets({ listen: this.#ports.get(id)!, peers: this.peers(peers) })
     const setPeer = transport.setPeer.bind(transport)
     transport.setPeer = (peer, address) => setPeer(peer, address && this.address(peer))
