@@ -1,9 +1,8 @@
 // Kinds, sets and services on simulated hosts: deletion, damage, and hosts that lack what the map names.
 import { QuorateError } from '@quorate/core'
-import { commandMachine } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import type { Cluster } from '../src/index.ts'
-import { simulated } from './support/world.ts'
+import { emptyMachine, simulated } from './support/world.ts'
 
 /** A kind with one file per replica, named `HOST/GROUP`. */
 function kindWith(files: Map<string, 'intact' | 'corrupt'> = new Map()) {
@@ -17,7 +16,7 @@ function kindWith(files: Map<string, 'intact' | 'corrupt'> = new Map()) {
         files.set(file, 'intact')
         return {
           replica: await createReplica({
-            stateMachine: commandMachine({ initial: {}, commands: {} }),
+            stateMachine: emptyMachine(),
           }),
         }
       },

@@ -58,10 +58,10 @@ describe.each(['raft', 'paxos'])('with %s', (algorithm) => {
         await on('a').part.close()
         sim.wipe('b')
         await start('b')
-        const lagging = await openCounters(on('c').cluster, 1)
+        const lagging = openCounters(on('c').cluster, 1)
         await expect(lagging.shard(0).get()).rejects.toMatchObject({ code: 'TIMEOUT' })
         expect((await on('c').cluster.status()).failuresTolerated).toBe(-1)
-        await openCounters(on('a').cluster, 1)
+        openCounters(on('a').cluster, 1)
         expect(await lagging.shard(0).get()).toBe(2)
         await eventually(async () =>
           expect((await on('c').cluster.status()).failuresTolerated).toBe(1),
@@ -125,12 +125,14 @@ test('another partitioner, a second store of one name and calls after close are 
   simulated(openCounters, async ({ on }) => {
     const { cluster, part } = on('a')
     await part.key('x').add()
-    await expect(openCounters(cluster)).rejects.toMatchObject({ code: 'CONFLICT' })
-    await expect(openCounters(cluster, 0)).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
+    expect(() => openCounters(cluster)).toThrow(expect.objectContaining({ code: 'CONFLICT' }))
+    expect(() => openCounters(cluster, 0)).toThrow(
+      expect.objectContaining({ code: 'INVALID_OPTIONS' }),
+    )
     expect(() => part.shard(4)).toThrow('from 0 to 3')
     await part.close()
     await expect(part.key('x').add()).rejects.toMatchObject({ code: 'CLOSED' })
-    await expect((await openCounters(cluster, 5)).key('x').get()).rejects.toThrow(
+    await expect(openCounters(cluster, 5).key('x').get()).rejects.toThrow(
       'another partitioner, of 4 shards',
     )
   }))

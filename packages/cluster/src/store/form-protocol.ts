@@ -59,14 +59,9 @@ const perKey: FormProtocol = {
       'a call to a store with perKey must have a key: use key(), or keys() to list the keys'
     throw new QuorateError('INVALID_ARGUMENT', message)
   },
-  // Invert the fingerprint to keep out hosts of release 0.3.0, which do not check the form. To such
-  // a host, the store appears to have a different partitioner, so the host neither calls the store
-  // nor restores its backup.
+  // Shard maps and backups store the fingerprint inverted, so that it differs between the forms.
   storedHashing: (fingerprint) => ~fingerprint >>> 0,
-  // The extra byte makes a host of release 0.3.0 refuse the request. Such a host opens the shards
-  // of any store whose name it knows, whatever the form. Without the byte, that host would run the
-  // request as the leader of an unused shard, and would initialize the shard from the `initial` in
-  // its own definition of the store.
+  // The extra byte marks a request for a store with records. A shard skips it.
   wrapper: [TAGS.records],
 }
 

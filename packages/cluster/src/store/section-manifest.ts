@@ -7,17 +7,15 @@ import type { StoreAccess } from './store-access.ts'
 export const PER_KEY_FORMAT = 3
 /**
  * Added to the manifest's `version` if any shard has the tables of idempotency keys and per-user
- * byte counts. Release 0.4.0 cannot read these tables, and the higher number makes it refuse the
- * backup.
+ * byte counts. The sum is the format number of snapshots with these tables.
  */
 export const WITH_CALLERS = 2
 
 export interface Manifest {
   /**
    * The number of the section's format. For a store with `initial`, it is the highest format number
-   * among the snapshots, which is 1 or 2. For a store with `perKey`, it is 3, so that release
-   * 0.3.0, which does not support `perKey`, refuses the backup. In both cases, `WITH_CALLERS` may
-   * have been added to the number.
+   * among the snapshots, which is 1 or 2. For a store with `perKey`, it is 3. In both cases,
+   * `WITH_CALLERS` may have been added to the number.
    */
   readonly version: number
   /**

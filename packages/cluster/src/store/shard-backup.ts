@@ -41,8 +41,8 @@ export interface ShardDescription {
   readonly version?: number | undefined
   /** Whether the state includes the tables of idempotency keys and per-user byte counts. */
   readonly hasCallers?: boolean | undefined
-  /** Whether all hosts can read snapshots of format 2, which requires release 0.3.0 or later. */
-  readonly readsFormat2?: boolean | undefined
+  /** A host of release 0.8.0 refuses to restore a backup without this field. */
+  readonly readsFormat2?: true
 }
 
 /**
@@ -110,7 +110,7 @@ export function shardBackup(
       bytes: program.machine.tree.bytes,
       version: program.machine.ledger?.version,
       hasCallers: program.machine.callers.exist,
-      readsFormat2: (await program.blockingHost()) === undefined,
+      readsFormat2: true,
     } satisfies ShardDescription)
   }
   return { answer, close: () => server.close() }

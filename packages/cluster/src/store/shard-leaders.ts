@@ -63,19 +63,14 @@ export class ShardLeaders {
     requests: readonly string[],
     options: SubmitOptions,
   ): Promise<readonly string[]> {
-    const { host, spec, handle } = this.#context
+    const { host, handle } = this.#context
     const { timeoutMs, signal, parsed } = options
     const number = this.#known(shard) ?? (await this.#find(shard, options))
     if (number === undefined) return requests.map(responseOfRetired)
     const local = handle().serving(number)
     if (local?.program.isLeader)
       return await askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
-    // The commands of a store from `defineStore` (`hasContext`) may be nondeterministic, so they
-    // must not run on every replica. With the tag `command`, a leader of release 0.2.0 would run
-    // them on every replica. That leader refuses the tag `commands`, so these stores use `commands`
-    // even for a single request.
-    const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
-    const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
+    const message = taggedText([...this.#wrapper, TAGS.commands], requests.join('\n'))
     const how = { timeoutMs, signal, once: true, isResent: true }
     return linesOf(await handle().send(number, message, how))
   }

@@ -52,16 +52,13 @@ export function specOf(definition: unknown): StoreSpec {
   throw new QuorateError('INVALID_OPTIONS', 'a custom store must be a result of defineStore({ … })')
 }
 
-/**
- * Validates a spec, and returns it with a serial number. The parameter `of` names the calling
- * function in error messages.
- */
-export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
+/** Validates the spec of `defineStore`, and returns it with a serial number. */
+export function checkSpec(spec: StoreSpec): StoreSpec {
   const { name, partitioner, program } = spec
   const example = 'hashRing({ shards: 16 })'
-  requirePart(`the partitioner of ${of}`, partitioner, ['shardOf'], example)
+  requirePart('the partitioner of defineStore', partitioner, ['shardOf'], example)
   const demand = (isMet: boolean, rule: string): void => {
-    if (!isMet) throw new QuorateError('INVALID_OPTIONS', `${of}: ${rule}`)
+    if (!isMet) throw new QuorateError('INVALID_OPTIONS', `defineStore: ${rule}`)
   }
   demand(isId(name) && name.length <= 48, 'name must be 1 to 48 of A-Z, a-z, 0-9, "_" and "-"')
   const { shards } = partitioner

@@ -12,7 +12,6 @@ import { fromJson } from '../protocol/sections.ts'
 import type { Captured, CutOutcome, CutStep } from '../protocol/sections.ts'
 import type { CutSection } from '../backup/section-cut.ts'
 import type { SectionRestoreOptions, SectionSummary } from '../backup/section.ts'
-import { CallerSupport } from './caller-support.ts'
 import type { RestoreStep } from './restorable-machine.ts'
 import {
   cutStore,
@@ -93,11 +92,6 @@ export class StoreSection implements CutSection {
       const message = `${this.name} was backed up at version ${storeVersion}, and this host runs version ${this.#store.spec.program.version}: deploy version ${storeVersion} first`
       throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
-    if (version > 1 && (await describeShard(target, 0, options)).readsFormat2 !== true) {
-      const message = `${this.name} was backed up by release 0.3.0 or later: upgrade and start all hosts`
-      throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
-    }
-    if (format !== version) await new CallerSupport(this.#store.cluster).confirm(options)
     if ((await this.#shardsWithData(target, options, pass)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
     // The manifest's shard sizes apply only if the store is sharded in the same way as the backup.

@@ -138,9 +138,9 @@ export class StoreVerifier {
  * periodic comparison must skip the shard.
  *
  * A shard is skipped if it has no `ledger`, the object that holds its revision. Such a shard is
- * either unused, or still runs each command on every replica as release 0.2.0 did. In the second
- * case, computing a digest would block the shard. A shard is also skipped if a reshard is still
- * copying records into it, or has retired it.
+ * either unused, or is still replaying commands from its log. In the second case, computing a
+ * digest would block the shard. A shard is also skipped if a reshard is still copying records into
+ * it, or has retired it.
  */
 function revisionOf({ program: { machine } }: StoreShard): number | undefined {
   return machine.handover === undefined ? machine.ledger?.revision : undefined

@@ -1,24 +1,25 @@
 // Backup and restore of a custom store in a cluster without keys, with a failing host and an interrupted restore.
-import { commandMachine } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import { fromJson } from '../../src/protocol/sections.ts'
 import { encodeWithData } from '../../src/protocol/admin.ts'
-import { backupSections, shardedStore } from '../../src/index.ts'
+import { backupSections, defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
 import { RestorableMachine } from '../../src/store/restorable-machine.ts'
 import type { RestoreStep } from '../../src/store/restorable-machine.ts'
 import { TAGS, tagged } from '../../src/store/tags.ts'
-import { simulated } from '../support/world.ts'
+import { emptyMachine, simulated } from '../support/world.ts'
 
 const openLines = (cluster: Cluster, shards = 2) =>
-  shardedStore({
+  hostStore(
     cluster,
-    name: 'lines',
-    partitioner: { shards, shardOf: (key) => key.length % shards },
-    initial: { lines: [] as string[] },
-    commands: { add: (state, letter: string) => state.lines.push(letter.repeat(200_000)) },
-    queries: { letters: ({ lines }) => lines.map((line) => line.at(-1)).join('') },
-  })
+    defineStore({
+      name: 'lines',
+      partitioner: { shards, shardOf: (key) => key.length % shards },
+      initial: { lines: [] as string[] },
+      commands: { add: (state, letter: string) => state.lines.push(letter.repeat(200_000)) },
+      queries: { letters: ({ lines }) => lines.map((line) => line.at(-1)).join('') },
+    }),
+  )
 
 test('a custom store moves from Raft to Paxos, although a host fails and the restore is interrupted', async () => {
   const chunks: Uint8Array[] = []
@@ -65,7 +66,7 @@ test('a custom store moves from Raft to Paxos, although a host fails and the res
       ])
       await part.close()
       await expect(cluster.restore(source)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
-      await openLines(cluster, 3)
+      openLines(cluster, 3)
       await expect(cluster.restore(source, { overwrite: true })).rejects.toThrow(
         'another partitioner',
       )
@@ -77,13 +78,12 @@ test('a custom store moves from Raft to Paxos, although a host fails and the res
 })
 
 test('staged pages survive a snapshot and duplicates, and an unreadable snapshot stops no replica', async () => {
-  const definition = { initial: {}, commands: {} }
   const [leader, follower] = [
-    new RestorableMachine(commandMachine(definition), {
+    new RestorableMachine(emptyMachine(), {
       onRestored() {},
       onMark: () => new Uint8Array(0),
     }),
-    new RestorableMachine(commandMachine(definition), {
+    new RestorableMachine(emptyMachine(), {
       onRestored() {},
       onMark: () => new Uint8Array(0),
     }),
@@ -95,7 +95,7 @@ test('staged pages survive a snapshot and duplicates, and an unreadable snapshot
   await run(leader, { op: 'stage', upload: 'bad', page: 0, data: Uint8Array.of(7) })
   expect(await run(leader, { op: 'commit', upload: 'bad', page: 1 })).toContain('damaged')
   let page = 0
-  for await (const data of commandMachine(definition).snapshot()) {
+  for await (const data of emptyMachine().snapshot()) {
     for (const _ of [1, 2]) await run(leader, { op: 'stage', upload: 'good', page, data })
     page++
   }

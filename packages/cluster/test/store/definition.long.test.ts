@@ -1,6 +1,6 @@
 // What `defineStore` refuses, and the typed calls, schemas and large commands of a defined store.
 import { expect, expectTypeOf, test } from 'vitest'
-import { defineStore, hostStore, shardedStore } from '../../src/index.ts'
+import { defineStore, hostStore } from '../../src/index.ts'
 import type { ArgumentSchema } from '../../src/index.ts'
 import { simulated } from '../support/world.ts'
 
@@ -82,19 +82,4 @@ test('a command whose changes exceed a log entry is applied whole on every repli
       expect([await shard.lengths(), await shard.letters()]).toEqual([[1_500_000], ['😀', 'x']])
       expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
     },
-  ))
-
-test('a command of shardedStore can call another through this', () =>
-  simulated(
-    (cluster) => {
-      const commands = {
-        add: (state: { count: number }) => ++state.count,
-        twice(state: { count: number }): number {
-          return this.add(state) && this.add(state)
-        },
-      }
-      const partitioner = { shards: 1, shardOf: () => 0 }
-      return shardedStore({ cluster, name: 'x', partitioner, initial: { count: 0 }, commands })
-    },
-    async ({ on }) => expect(await on('a').part.shard(0).twice()).toBe(2),
   ))

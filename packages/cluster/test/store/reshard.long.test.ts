@@ -584,7 +584,7 @@ test('a reshard is refused if a step would exceed the quota of a host', () =>
     { c: 1_100_000 },
   ))
 
-test('a reshard is refused while a host is down, a migration is running, or an old client is connected', () => {
+test('a reshard is refused while a host is down or a migration is running', () => {
   const versions: Record<string, number> = { a: 1, b: 1, c: 1 }
   return simulated(
     (cluster) => hostJournals(cluster, 4, versions[cluster.host.id]),
@@ -608,13 +608,9 @@ test('a reshard is refused while a host is down, a migration is running, or an o
       versions['c'] = 1
       await start('c')
       await pass(3_000)
-      const [gateway, connection] = [gatewayOf(on('b').part), {}]
-      gateway.oldClients.add(connection)
-      await expect(admin.reshard!(8, STORE)).rejects.toThrow('connected to host b')
       expect((await admin.placement()).reshards).toBeUndefined()
-      await admin.reshard!(8, { ...STORE, force: true })
-      await on('b').cluster.refresh()
-      expect(() => gateway.checkClient(connection)).toThrow('upgrade this client')
+      await admin.reshard(8, STORE)
+      expect((await admin.placement()).reshards).toHaveLength(1)
     },
   )
 })

@@ -3,12 +3,12 @@ import type { ConsensusFactory } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import type { ProgramMachine } from '@quorate/runtime/internal'
+import { ProgramMachine, programOf } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { HostStart, SimCluster, SimClusterOptions } from '@quorate/sim'
 import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { TestRunner, afterEach, beforeEach, vi } from 'vitest'
-import { createCluster, shardedStore } from '../../src/index.ts'
+import { createCluster, defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
 import type { LocalSets } from '../../src/sets/local-sets.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
@@ -69,16 +69,24 @@ export function shardOf(store: object, shard = 0): StoreShard {
 export const machineOf = (store: object, shard = 0): ProgramMachine =>
   shardOf(store, shard).program.machine
 
-export const openCounters = (cluster: Cluster, shards = 4) =>
-  shardedStore({
-    cluster,
-    name: 'counters',
-    partitioner: { shards, shardOf: (key) => key.length % shards },
-    initial: { count: 0 },
-    commands: { add: (state) => ++state.count },
-    queries: { get: (state) => state.count },
-    snapshots: { everyEntries: 10, keepEntries: 2 },
+/** A state machine without commands. */
+export const emptyMachine = (): ProgramMachine =>
+  new ProgramMachine(programOf({ initial: {}, commands: {} }), {
+    defer: (next) => queueMicrotask(next),
   })
+
+export const openCounters = (cluster: Cluster, shards = 4) =>
+  hostStore(
+    cluster,
+    defineStore({
+      name: 'counters',
+      partitioner: { shards, shardOf: (key) => key.length % shards },
+      initial: { count: 0 },
+      commands: { add: (state) => ++state.count },
+      queries: { get: (state) => state.count },
+      snapshots: { everyEntries: 10, keepEntries: 2 },
+    }),
+  )
 
 export interface World<Part> {
   readonly sim: SimCluster

@@ -6,7 +6,7 @@ import type { CheckedDatabase } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
 import { sortable } from './key-encoding.ts'
 
-/** The format of release 0.1.0. */
+/** A format that keeps pages instead of tables. `@quorate/kv` converts it when a shard opens. */
 export const PAGES_FORMAT = 1
 const TABLES_FORMAT = 2
 /** The format of a custom store's shard whose sessions are rows. Release 0.8.0 refuses it. */
@@ -29,7 +29,7 @@ export interface Generation {
 /** What the last commit has saved. */
 export interface Root {
   readonly format: number
-  /** `undefined`: the state has the page format of release 0.1.0. */
+  /** `undefined`: the state has {@link PAGES_FORMAT}. */
   readonly generation: Generation | undefined
   /** The bytes that the commit was given. */
   readonly state: ByteReader

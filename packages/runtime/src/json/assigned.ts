@@ -1,9 +1,10 @@
-// The application's own objects that a command has assigned to the state. In `const user = (state.users[name] ??= {})`,
-// `user` is the literal itself and no proxy, yet it must behave like a part of the state until the command ends (ADR 101).
+// The application's own objects that a command has assigned to the state. In `const user =
+// (state.users[name] ??= {})`, `user` is the literal itself and no proxy, yet it must behave like a
+// part of the state until the command ends (ADR 101).
 //
 // One rule holds at every depth: what is added to the state, or to an adopted object, is adopted. An adopted object
-// inherits nothing, so any key is safe. It is reset afterwards, since release 0.3.0 recommended constants as defaults.
-// Only an argument that is pushed to an adopted array keeps its methods, as that release promised.
+// inherits nothing, so any key is safe. It is reset afterwards, since it may be a constant that serves as a default.
+// Only an argument that is pushed to an adopted array keeps its methods.
 import { isContainer } from './values.ts'
 import type { Container } from './values.ts'
 

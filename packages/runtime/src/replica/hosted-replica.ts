@@ -28,7 +28,6 @@ import type { CommitObserver } from '../api/guard.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { InWindow } from '../snapshot/chunk-windows.ts'
 import type { ClosingSnapshots } from '../snapshot/closing-snapshots.ts'
-import type { Companion } from './companion.ts'
 import type { Readiness } from './successor.ts'
 import type { MemberChanges } from '../members/member-changes.ts'
 import type { Meters } from '../metrics/metrics.ts'
@@ -147,7 +146,8 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
     | ((members: readonly NodeId[], options: CallOptions) => Promise<void> | undefined)
     | undefined
   readonly consensusFactory: ConsensusFactory
-  companion: Companion | undefined
+  /** Called when the replica has failed or is being closed, possibly more than once. */
+  onStop: (() => void) | undefined
   readonly memberChanges: MemberChanges
   /** The voters that its host has no address of. */
   readonly missingAddresses: readonly NodeId[]

@@ -20,9 +20,9 @@ import { programOf } from '../program/program.ts'
 import { requestBatcher } from '../program/calls/request-batcher.ts'
 import { retry } from '../time/retry.ts'
 import { SessionClient } from '../program/calls/session-client.ts'
-import { snapshotPolicyOf } from '../program/replica/upgrade.ts'
+import { snapshotPolicyOf } from '../stored-formats/end-of-replay.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
-import type { StateDefinition, StateFunctions } from './command-machine.ts'
+import type { StateDefinition, StateFunctions } from './definition.ts'
 import { serveProgram } from './serve-program.ts'
 import { leadershipSource, subscribe } from './subscriptions.ts'
 import type { Leadership, Source, WatchLeaderOptions } from './subscriptions.ts'
@@ -185,7 +185,6 @@ export interface GroupMethods<State> {
    * @throws `TIMEOUT` if the host does not respond at `address`, or no majority responds. The members
    *   are unchanged.
    * @throws `INVALID_MEMBERSHIP` if the new host lacks a member's address, or has a separate group of this name.
-   * @throws `NOT_SUPPORTED` if a connected member runs release 0.3.0 or earlier.
    * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
    *
    * @example
@@ -339,12 +338,11 @@ export async function replicate<State extends object, Commands extends StateFunc
     snapshots: snapshotPolicyOf(stateMachine, snapshots),
   })) as HostedReplica
   const closed = new AbortController()
-  const program = serveProgram(host, stateMachine, replica, { onStop: () => closed.abort() })
+  const program = serveProgram(host, stateMachine, replica, () => closed.abort())
   if (replica.status !== 'open') closed.abort()
   const client = new SessionClient({
     clock,
     random: random.fork(`replicate/${group}`),
-    initial: stateMachine.program.initial,
     isFromHost: true,
     replica,
     send: requestBatcher(

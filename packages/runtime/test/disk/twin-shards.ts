@@ -60,7 +60,7 @@ export class TwinShards {
   /** Fills a batch on both shards, compares its results and effects, and applies it. */
   async batch<T>(fill: (batch: Batch) => T): Promise<T> {
     const [result, text] = this.equal((machine) => {
-      const batch = new Batch({ machine, keepsWork: () => true }, this.nowMs)
+      const batch = new Batch({ machine }, this.nowMs)
       const filled = fill(batch)
       batch.undo()
       return [filled, [...batch.lines()].join('')] as const

@@ -7,7 +7,8 @@ import { Batch } from '../../src/program/batches/batch.ts'
 import { APPLIED, STALE, encodeEntry } from '../../src/program/state/entries.ts'
 import type { Header } from '../../src/program/state/entries.ts'
 import { Executor } from '../../src/program/batches/executor.ts'
-import { NOT_REPLAYED, ProgramMachine } from '../../src/program/state/machine.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
+import { NOT_REPLAYED } from '../../src/stored-formats/replay.ts'
 import { EXPIRED, MIGRATED, NOT_MIGRATED } from '../../src/program/calls/messages.ts'
 import type { Request } from '../../src/program/calls/messages.ts'
 import { programOf } from '../../src/program/program.ts'
@@ -63,7 +64,7 @@ function run(machine: ProgramMachine, ...requests: Request[]) {
 async function opened(): Promise<ProgramMachine> {
   const machine = newMachine()
   await apply(machine, { type: 'declare', version: 1, initial })
-  await run(machine, { type: 'open', nonce: 7, initial, user: 'ada' }).commit()
+  await run(machine, { type: 'open', nonce: 7, user: 'ada' }).commit()
   return machine
 }
 

@@ -62,7 +62,6 @@ test('a client refuses a call beyond 65,536 in flight', async () => {
   const client = new SessionClient({
     clock: settlingClock(),
     random: createRandom(1),
-    initial: {},
     send,
   })
   await client.call('add', [])

@@ -24,7 +24,7 @@ function setUp(send: (deliver: () => string[]) => ReturnType<SendRequests>) {
   const local = new LocalProgram(programOf({ initial: [], commands }), context)
   const run = (lines: readonly string[]) => lines.map((line) => local.run(line))
   const batched = requestBatcher((message) => send(() => run(message)), 1_000_000)
-  const client = new SessionClient({ clock, random, initial: [], send: batched })
+  const client = new SessionClient({ clock, random, send: batched })
   return { local, client, applied: () => local.machine.state as unknown as number[] }
 }
 

@@ -12,11 +12,7 @@ import { programOf } from '../../src/program/program.ts'
 import { proposeLines } from '../../src/program/batches/proposer.ts'
 import { requestBatcher } from '../../src/program/calls/request-batcher.ts'
 import { Sessions } from '../../src/program/state/sessions.ts'
-import {
-  blockingHost,
-  proposeForReplay,
-  snapshotPolicyOf,
-} from '../../src/program/replica/upgrade.ts'
+import { snapshotPolicyOf } from '../../src/stored-formats/end-of-replay.ts'
 
 const clock = systemClock()
 const commands = {
@@ -142,14 +138,6 @@ test("a request that has not run is retryable after another entry's or replica's
   })
 })
 
-test('a group of 0.2.0 waits for silent hosts, replays no store with a context, and then drops its log', async () => {
-  const membership = { voters: ['b'], outgoing: [], learners: [], learnersNext: [], witnesses: [] }
-  const context = {
-    host: { reachable: () => false },
-    replica: { consensus: () => ({ membership }) },
-    machine: { version: 1, program: { hasContext: true }, replayedUntil: 1 },
-  }
-  expect(await blockingHost(context as never)).toBe('b')
-  await expect(proposeForReplay(context as never, [], {})).rejects.toThrow('waits for host b')
-  expect(snapshotPolicyOf(context.machine as never, { keepEntries: 5 }).keepEntries).toBe(0)
+test('a group that has replayed commands keeps none of them in its log', () => {
+  expect(snapshotPolicyOf({ replayedUntil: 1 } as never, { keepEntries: 5 }).keepEntries).toBe(0)
 })

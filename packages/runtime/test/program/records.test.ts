@@ -92,7 +92,7 @@ class Shard {
   constructor(changes: Partial<Program> = {}) {
     this.machine = machineOf(changes)
     this.apply(this.machine.declaration)
-    this.batch((batch) => batch.run({ type: 'open', nonce: 7, initial: {} }))
+    this.batch((batch) => batch.run({ type: 'open', nonce: 7 }))
   }
 
   apply(header: Header, text?: string): void {

@@ -20,7 +20,7 @@ const commands = {
 }
 
 /** A shard with one waiting task, and space for 5,000 more bytes per batch. */
-function withTask(keepsWork: boolean = true) {
+function withTask() {
   const program = {
     ...programOf({ initial: [], commands }),
     hasContext: true,
@@ -34,7 +34,7 @@ function withTask(keepsWork: boolean = true) {
     if (bytes > 5_000) throw new Error('full')
   }
   const run = (...requests: object[]): unknown[] => {
-    const batch = new Batch({ machine, checkGrowth, keepsWork: () => keepsWork }, 0)
+    const batch = new Batch({ machine, checkGrowth }, 0)
     const responses = requests.map((request) => batch.run(request as never))
     batch.fire('t', 'k')
     batch.undo()
@@ -89,18 +89,15 @@ test('a result is applied although its key is deleted before the command runs', 
   expect(results()).toEqual(['a'])
 })
 
-test.each([true, false])(
-  'a failure is retried once and only by its time, if all hosts keep work: %s',
-  (keepsWork) => {
-    const { machine, run, step } = withTask(keepsWork)
-    run(step('start', 'a'), { ...step('fail', 'a'), error: {}, isFinal: true })
-    const retry = { type: 'resolve', action: 'retry', id: 't', key: 'k', at: 0 }
-    expect(run({ ...retry, at: -1 }, retry, retry)).toEqual([false, keepsWork, false])
-    expect(machine.tasks.size).toBe(Number(keepsWork))
-    expect(Object.keys(machine.timersOf('k'))).toEqual([keepsWork ? 't' : '\0quorate.failures'])
-    expect(machine.timers.failures.isEmpty).toBe(keepsWork)
-  },
-)
+test('a failure is retried once and only by its time', () => {
+  const { machine, run, step } = withTask()
+  run(step('start', 'a'), { ...step('fail', 'a'), error: {}, isFinal: true })
+  const retry = { type: 'resolve', action: 'retry', id: 't', key: 'k', at: 0 }
+  expect(run({ ...retry, at: -1 }, retry, retry)).toEqual([false, true, false])
+  expect(machine.tasks.size).toBe(1)
+  expect(Object.keys(machine.timersOf('k'))).toEqual(['t'])
+  expect(machine.timers.failures.isEmpty).toBe(true)
+})
 
 test('an import validates kept work, and only one copy of a failed task is retried at a time', () => {
   const { machine, run, step } = withTask()
@@ -122,12 +119,6 @@ test('a result beyond the quota waits with an overdraft, which an import accepts
   expect(invalidTimer(machine.timersOf('k'))).toBeUndefined()
 })
 
-test('beside a host of 0.4.0, a result beyond the quota is refused, and the task stays', () => {
-  const { run, step } = withTask(false)
-  expect(() => run(step('succeed', 'a', 'x'.repeat(9_000)))).toThrow('full')
-  expect(run(step('succeed', 'a'))).toEqual([true])
-})
-
-test('a task is never due for release 0.3.0, which takes it for a timer', () => {
+test('a task is stored as a timer that is never due', () => {
   expect(withTask().machine.timersOf('k')['t']).toHaveProperty('at', Number.MAX_SAFE_INTEGER)
 })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import { commandMachine, createHost, replicate } from '@quorate/runtime'
+import { createHost, replicate } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { simCluster } from '@quorate/sim'
 import { fsStorage } from '@quorate/storage-fs'
@@ -99,7 +99,8 @@ test('a snapshot of several storage chunks is restored, and a failing restore is
   await expect(first.add('')).rejects.toMatchObject({ code: 'CLOSED' })
 
   const stateMachine = {
-    ...commandMachine({ initial: {}, commands: {} }),
+    apply: () => [],
+    snapshot: () => [],
     restore: () => Promise.reject(new SyntaxError('cut')),
   }
   await expect(host.createReplica({ group, consensus, stateMachine })).rejects.toMatchObject({

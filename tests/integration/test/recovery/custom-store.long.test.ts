@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { shardedStore } from '@quorate/cluster'
+import { defineStore, hostStore } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { openStore, recoverStore } from 'quorate'
@@ -11,13 +11,15 @@ import { expect, onTestFinished, test } from 'vitest'
 import { freePorts, runCommand } from '../support/processes.ts'
 
 const openCounter = ({ kv }: Store) =>
-  shardedStore({
-    cluster: kv.cluster,
-    name: 'tally',
-    partitioner: { shards: 2, shardOf: () => 1 },
-    initial: { count: 0 },
-    commands: { add: (state) => ++state.count },
-  })
+  hostStore(
+    kv.cluster,
+    defineStore({
+      name: 'tally',
+      partitioner: { shards: 2, shardOf: () => 1 },
+      initial: { count: 0 },
+      commands: { add: (state) => ++state.count },
+    }),
+  )
 
 test('drain, replicas, verify, recover, status and forget include a custom store', async () => {
   const data = await mkdtemp(join(tmpdir(), 'quorate-custom-'))
@@ -46,7 +48,7 @@ test('drain, replicas, verify, recover, status and forget include a custom store
 
   await (await open('a', { kv: {} })).close()
   const a = await open('a')
-  await (await openCounter(a)).key('k').add()
+  await openCounter(a).key('k').add()
   const b = await open('b', { join: a.clientAddress })
   await expect.poll(() => a.kv.cluster?.view().hosts, { timeout: 30_000 }).toHaveLength(2)
   await a.kv.admin.drain('a')
@@ -54,7 +56,7 @@ test('drain, replicas, verify, recover, status and forget include a custom store
     .poll(() => a.kv.admin.leave('a').catch(String), { timeout: 30_000 })
     .toContain('of store-tally "tally"')
   expect((await run('drain a --force')).out).toContain('a is being drained, 2 replicas left')
-  await openCounter(b)
+  openCounter(b)
   expect((await run('drain a --wait')).out).toContain('a has no replicas left')
   await b.kv.admin.join('a')
   expect((await run('replicas 2 --wait')).code).toBe(0)
@@ -65,7 +67,7 @@ test('drain, replicas, verify, recover, status and forget include a custom store
   const { groups } = await recoverStore({ data, lost: ['a'] })
   expect(groups).toContainEqual(expect.objectContaining({ name: 'set tally shard 1', host: 'b' }))
   const survivor = await open('b', { join: a.clientAddress })
-  const counter = await openCounter(survivor)
+  const counter = openCounter(survivor)
   expect(await counter.key('k').add()).toBe(2)
 
   await survivor.kv.get('key')

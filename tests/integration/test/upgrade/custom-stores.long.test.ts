@@ -2,7 +2,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { defineStore, hostStore, shardedStore } from '@quorate/cluster'
+import { defineStore, hostStore } from '@quorate/cluster'
+import type { Cluster } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { replicate } from '@quorate/runtime'
@@ -15,11 +16,23 @@ import { buildRelease } from './released-build.ts'
 const IDS = ['a', 'b', 'c']
 const CALL = { timeoutMs: 60_000 }
 const POLL = { timeout: 60_000 }
-const current = { openStore, shardedStore, replicate, raft }
 const partitioner = { shards: 1, shardOf: () => 0 }
 // Large enough for a snapshot of several lines.
 const initial = { count: 0, rows: Array.from({ length: 5_000 }, (_, n) => ({ n })) }
 const adding = (step: number) => ({ add: (state: typeof initial) => (state.count += step) })
+
+interface TallyOptions {
+  readonly cluster: Cluster
+  readonly name: string
+  readonly partitioner: typeof partitioner
+  readonly initial: typeof initial
+  readonly commands: ReturnType<typeof adding>
+}
+
+/** Opens the data of `shardedStore` of release 0.2.0, and takes the same options. */
+const shardedStore = async ({ cluster, ...definition }: TallyOptions) =>
+  hostStore(cluster, defineStore(definition))
+const current = { openStore, shardedStore, replicate, raft }
 
 async function openHost(library: typeof current, options: object, step: number) {
   const consensus = library.raft()

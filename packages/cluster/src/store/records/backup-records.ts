@@ -10,8 +10,8 @@ import type { BackupContents } from '../../backup/verify.ts'
 import { RECORDS } from '../section-import.ts'
 
 /**
- * The `version` of a store with `perKey` in a backup's manifest. It identifies such stores in
- * backups of release 0.4.0. Later backups also have a record count for each such store.
+ * The `version` of a store with `perKey` in a backup's manifest. It identifies such a store in a
+ * backup whose section has no record count.
  */
 const UNCOUNTED_FORMAT = 3
 

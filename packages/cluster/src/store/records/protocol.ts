@@ -1,7 +1,6 @@
 // Defines the admin requests that directly read and write the records of a store with `perKey`, and
 // the responses to those requests. A client sends a request to any host, which passes it on to the
 // leaders of the shards. ADR 107 explains the design.
-import { QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { RecordDocument, WriteOutcome } from '@quorate/runtime/internal'
 
@@ -62,10 +61,9 @@ interface RecordWrites {
   readonly growths: readonly (readonly [ShardId, bytes: number])[]
   /**
    * The number of documents whose state has fields, but none of the fields of the store's initial
-   * record. Such documents were probably exported from another store. Hosts of release 0.5.0 do not
-   * send this count.
+   * record. Such documents were probably exported from another store.
    */
-  readonly unrelated?: number
+  readonly unrelated: number
 }
 
 export interface RecordResponses {
@@ -84,8 +82,3 @@ export type RecordAdmin = <Request extends RecordRequest>(
   request: Request,
   timeoutMs: number,
 ) => Promise<RecordResponses[Request['op']]>
-
-export function recordsNotSupported(): QuorateError {
-  const message = 'a host of release 0.4.0 or earlier cannot access records: upgrade all hosts'
-  return new QuorateError('NOT_SUPPORTED', message)
-}

@@ -22,7 +22,7 @@ export interface RemoteCluster {
  * Connects to the cluster. Skips the hosts that do not accept administration requests.
  *
  * @throws QuorateError `NOT_SUPPORTED` if none of the given hosts accepts these requests.
- *   `details.isOldHost` is true if the host named in the error runs release 0.6.0 or earlier.
+ *   `details.hasKeys` is then true.
  */
 export async function connectCluster(
   addresses: readonly string[],
@@ -68,9 +68,6 @@ export async function connectCluster(
 
 function objectionTo({ hasKeys }: StoreWelcome, address: string): QuorateError | undefined {
   if (hasKeys === false) return undefined
-  const isOldHost = hasKeys === undefined
-  const message = isOldHost
-    ? `${shownAddress(address)} serves only the commands "quorate stores …", since its host runs release 0.6.0 or earlier: upgrade the host, and pass allowCluster to serveStores`
-    : `${shownAddress(address)} serves only the custom stores of a key-value store: connect to its client port`
-  return new QuorateError('NOT_SUPPORTED', message, { details: { isOldHost } })
+  const message = `${shownAddress(address)} serves only the custom stores of a key-value store: connect to its client port`
+  return new QuorateError('NOT_SUPPORTED', message, { details: { hasKeys: true } })
 }

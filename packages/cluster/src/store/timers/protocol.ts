@@ -133,20 +133,6 @@ export function parseTimerMessage<Message>(bytes: Uint8Array): Message {
   throw invalid('a request about timers must be a JSON object')
 }
 
-/** Returns the error for a host of release 0.3.0, which cannot list or cancel timers. */
-export function timersNotSupported(): QuorateError {
-  const message = 'a host of release 0.3.0 cannot list or cancel timers: upgrade all hosts'
-  return new QuorateError('NOT_SUPPORTED', message)
-}
-
-/**
- * Returns the error for a host of release 0.4.0 or earlier, which cannot retry or dismiss failures.
- */
-export function resolveNotSupported(): QuorateError {
-  const message = 'a host of an earlier release cannot retry or dismiss failures: upgrade all hosts'
-  return new QuorateError('NOT_SUPPORTED', message)
-}
-
 /**
  * Validates the shard, and rejects unknown fields. An unknown field may be a filter from a later
  * release, and ignoring that filter could select the wrong timer.

@@ -2,16 +2,10 @@
 // listing is returned in pages, and has one row for each timer or task.
 import { encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
-import { EXPIRED, messageOf, timerRows, withKeptWork } from '@quorate/runtime/internal'
+import { messageOf, timerRows, withKeptWork } from '@quorate/runtime/internal'
 import type { CancelRequest, ProgramReplica } from '@quorate/runtime/internal'
 import type { ReadReplica } from '../store-access.ts'
-import {
-  cursorAfter,
-  matchesFilter,
-  parseCursor,
-  parseTimerMessage,
-  timersNotSupported,
-} from './protocol.ts'
+import { cursorAfter, matchesFilter, parseCursor, parseTimerMessage } from './protocol.ts'
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
 /**
@@ -73,9 +67,7 @@ export async function cancelShardTimer(
 ): Promise<Uint8Array> {
   const { id, key } = parseTimerMessage<TimerRef>(request)
   const cancel: CancelRequest = { type: 'cancel', id, key }
-  const responses = await program.submit([JSON.stringify(cancel)], options)
-  if (responses[0] === EXPIRED) throw timersNotSupported()
-  return messageOf(responses)
+  return messageOf(await program.submit([JSON.stringify(cancel)], options))
 }
 
 /** Returns a page with as many leading rows as fit, and with a cursor if any rows are left over. */

@@ -2,26 +2,12 @@
 // validates requests, but its callers must check permissions.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
-import {
-  EXPIRED,
-  MOVED,
-  RESOLVED,
-  linesOf,
-  movedError,
-  requestBatcher,
-} from '@quorate/runtime/internal'
+import { MOVED, RESOLVED, linesOf, movedError, requestBatcher } from '@quorate/runtime/internal'
 import type { ResolveRequest } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { checkSize } from '../remote/protocol.ts'
 import { TAGS, tagged, taggedText } from '../tags.ts'
-import {
-  checkFilter,
-  checkRef,
-  matchesFilter,
-  parseCursor,
-  parseTimerMessage,
-  resolveNotSupported,
-} from './protocol.ts'
+import { checkFilter, checkRef, parseCursor, parseTimerMessage } from './protocol.ts'
 import type {
   FailureAction,
   ResolvedPage,
@@ -125,9 +111,7 @@ export class StoreTimers implements TimerAdmin {
           this.#ask<TimerPage>(serving, TAGS.listTimers, { ...filter, shard }, left()),
         )
       for (const ofShard of await Promise.all(pages)) {
-        // Apply the filter here too, because a shard leader that runs release 0.4.0 ignores the
-        // filter's `id` and `name`.
-        rows.push(...ofShard.rows.filter((row) => matchesFilter(row, filter)))
+        rows.push(...ofShard.rows)
         const page = pageOf(rows, filter.limit)
         if (page.next !== undefined) return page
         if (ofShard.next !== undefined) return { rows, next: ofShard.next }
@@ -176,7 +160,6 @@ export class StoreTimers implements TimerAdmin {
         .map((request) => submit(JSON.stringify(request), options))
     })
     const responses = await Promise.all(sent)
-    if (responses.includes(EXPIRED)) throw resolveNotSupported()
     if (responses.includes(MOVED)) throw movedError()
     const count = responses.filter((response) => response === RESOLVED).length
     return { count, skipped: rows.length - chosen.length, next }

@@ -1,6 +1,5 @@
 // Drains go around a connected host whose disk hangs.
-import { shardedStore } from '@quorate/cluster'
-import type { Cluster } from '@quorate/cluster'
+import { defineStore, hostStore } from '@quorate/cluster'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
@@ -21,19 +20,17 @@ test('a drain moves keys, sets and the shard map to a spare if the disk of its t
   const first = await still.store('a', options)
   const stores = [first]
   for (const id of ids.slice(1)) stores.push(await still.store(id, options))
-  const counters = {
+  const counters = defineStore({
     name: 'counters',
     partitioner: { shards: 2, shardOf: () => 0 },
     initial: {},
     commands: { touch: () => 1 },
-  }
-  const open = ({ cluster }: typeof first) =>
-    shardedStore({ ...counters, cluster: cluster as Cluster })
-  for (const store of await still.run(Promise.all(stores.slice(0, 3).map(open))))
-    await still.run(store.shard(0).touch())
+  })
+  const open = ({ cluster }: typeof first) => hostStore(cluster, counters)
+  for (const store of stores.slice(0, 3).map(open)) await still.run(store.shard(0).touch())
   const { admin } = first
   await still.run(Promise.all([admin.pause(), admin.join('d'), admin.join('e'), admin.drain('c')]))
-  await still.run(Promise.all(stores.slice(3).map(open)))
+  for (const store of stores.slice(3)) open(store)
   await pass(still.clock, 3_000, 100)
   still.hanging.add('d')
   await still.run(admin.resume())

@@ -101,7 +101,7 @@ async function connectComposed(
 /** Whether a server of custom stores has turned the command down. An end-user port is no place for it at all. */
 function isRefusal(error: unknown): boolean {
   if (isQuorateError(error, 'UNAUTHORIZED')) return error.details['reason'] !== 'end-user-port'
-  return isQuorateError(error) && 'isOldHost' in error.details
+  return isQuorateError(error) && error.details['hasKeys'] === true
 }
 
 /** A server of custom stores has no path for keys, or closes the connection of a key client without a response. */

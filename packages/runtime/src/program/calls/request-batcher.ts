@@ -42,13 +42,7 @@ export function requestBatcher(
   let open: Message | undefined
   const flush = async ({ requests, options }: Message): Promise<readonly string[]> => {
     if (open?.requests === requests) open = undefined
-    try {
-      return await send(requests, options)
-    } catch (error) {
-      // A host of release 0.2.0 refuses a message with several requests, so resend each separately.
-      if (requests.length === 1 || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
-      return requests.map(() => AGAIN.notRun)
-    }
+    return await send(requests, options)
   }
   const messageFor = (length: number, options: CallOptions): Message => {
     if (

@@ -27,11 +27,6 @@ export interface SessionChannel {
   readonly clock: Clock
   readonly random: Random
   /**
-   * The application's initial state. A group needs it only if the group works as in release 0.2.0,
-   * where every replica runs the commands from the log.
-   */
-  readonly initial: object
-  /**
    * Whether the client runs in a host's process. Such a client receives the stacks of errors, and
    * is allowed to call internal commands.
    */
@@ -39,8 +34,6 @@ export interface SessionChannel {
   readonly replica?: Obstructed | undefined
   /** Returns the name of the signed-in user of a remote client. */
   readonly user?: (() => string | undefined) | undefined
-  /** Throws if commands with an idempotency key cannot be sent at the moment. */
-  readonly checkIdempotency?: (() => void) | undefined
   /**
    * Sends a request without retrying. If a request fails but may still have run, the error must
    * have the code `OUTCOME_UNKNOWN`.
@@ -56,7 +49,6 @@ export interface SessionChannel {
 export interface PreparedCall {
   readonly name: string
   readonly key: string | undefined
-  readonly hasIdempotencyKey: boolean
   /**
    * The part of the request that is the same in all attempts, as JSON properties without braces.
    */
@@ -114,11 +106,11 @@ export class SessionClient {
     idempotencyKey?: string,
   ): PreparedCall {
     const members = this.#headOf(idempotencyKey, options) + this.#invocationOf(name, args, key)
-    return { name, key, hasIdempotencyKey: idempotencyKey !== undefined, members }
+    return { name, key, members }
   }
 
   prepareQuery(name: string, args: readonly unknown[], key?: string): PreparedCall {
-    return { name, key, hasIdempotencyKey: false, members: this.#invocationOf(name, args, key) }
+    return { name, key, members: this.#invocationOf(name, args, key) }
   }
 
   /**
@@ -133,23 +125,17 @@ export class SessionClient {
    * `OUTCOME_UNKNOWN` instead. If the session is evicted and it is certain that no attempt has run,
    * the call is retried in a new session.
    */
-  async sendCommand(
-    { name, key, hasIdempotencyKey, members }: PreparedCall,
-    options: CallOptions,
-  ): Promise<unknown> {
+  async sendCommand({ name, key, members }: PreparedCall, options: CallOptions): Promise<unknown> {
     if (this.#pending.size >= CALLS_MAX) {
       throw new QuorateError('LIMIT_EXCEEDED', `${CALLS_MAX} commands are already in flight`, {
         retryable: true,
       })
     }
-    const { clock, replica, checkIdempotency } = this.#channel
+    const { clock, replica } = this.#channel
     const deadline = clock.now() + timeoutOf(options)
     const place = this.#order.add(key, ++this.#seq)
     const command: Command = { place, members, deadline, pinnedSession: undefined }
-    const attempt = (left: CallOptions): Promise<string> => {
-      if (hasIdempotencyKey) checkIdempotency?.()
-      return this.#attempt(command, left)
-    }
+    const attempt = (left: CallOptions): Promise<string> => this.#attempt(command, left)
     this.#pending.add(place.seq)
     let response: string | undefined
     try {
@@ -169,7 +155,7 @@ export class SessionClient {
 
   async sendQuery({ name, members }: PreparedCall, options: CallOptions): Promise<unknown> {
     const { clock, query, replica } = this.#channel
-    if (query === undefined) throw new TypeError('commandClient needs the option query for this')
+    if (query === undefined) throw new TypeError('this client has no channel for queries')
     const text = this.#newCall(`{${members}}`)
     const attempt = (left: CallOptions): Promise<string> => query(text, left).then(unlessPostponed)
     const response = await retry(clock, name, options, attempt, replica, this.#pause)
@@ -215,11 +201,6 @@ export class SessionClient {
     if (response === EARLY) {
       // If the command is refused again although it has no pending predecessor, fail this attempt
       // instead of resending in a tight loop.
-      //
-      // This can happen if the client has abandoned the predecessor. The request lists abandoned
-      // calls in `skips`, but a host of release 0.5.0 ignores that field. Such a host refuses the
-      // command until the floor is above the predecessor's sequence number. Pending commands to
-      // other keys can keep the floor from rising.
       if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
       return this.#attempt(command, left, true)
     }
@@ -262,9 +243,8 @@ export class SessionClient {
   /**
    * Returns the first JSON properties of a command's request.
    *
-   * A remote request with an idempotency key has the type `idempotent`. A host of release 0.4.0
-   * does not support these keys. The unknown type makes it refuse the request, instead of silently
-   * dropping the key.
+   * A remote request with an idempotency key has the type `idempotent`. A gateway accepts the key
+   * only with that type.
    */
   #headOf(idempotencyKey: string | undefined, options: CallOptions): string {
     const madeBy = this.#channel.user?.()
@@ -287,13 +267,12 @@ export class SessionClient {
    * session, which is evicted later.
    */
   async #open(options: CallOptions): Promise<string> {
-    const { clock, random, initial } = this.#channel
+    const { clock, random } = this.#channel
     const timeoutMs = timeoutOf(options)
     this.#opening ??= this.#channel
-      .send(
-        JSON.stringify({ type: 'open', nonce: random.below(2 ** 30), initial } satisfies Request),
-        { timeoutMs },
-      )
+      .send(JSON.stringify({ type: 'open', nonce: random.below(2 ** 30) } satisfies Request), {
+        timeoutMs,
+      })
       .then((response) => void (this.#session = parsedValueOf(response) as string))
       .finally(() => (this.#opening = undefined))
     await within(clock, this.#opening, timeoutMs, options)

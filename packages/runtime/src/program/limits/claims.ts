@@ -5,9 +5,8 @@
 // claim as a string, which is one of:
 //
 // - The id of a host that is migrating the state.
-// - A JSON object with which a host of release 0.4.0 announced a slow command. Later releases do
-//   not create such claims, but still respect them: they wait until the claim ends, or end it
-//   themselves if its host has failed.
+// - A JSON object that announces a slow command. Only stored data has such a claim. Hosts wait
+//   until `stored-formats/command-claims.ts` has ended it.
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { ProgramContext } from '../replica/context.ts'

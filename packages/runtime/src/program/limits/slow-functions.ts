@@ -53,8 +53,7 @@ export interface Run {
    */
   readonly call: string
   /**
-   * For an `each` query, which runs on many records, the key of the current record. Hosts of
-   * release 0.7.0 neither send nor read this field.
+   * For an `each` query, which runs on many records, the key of the current record.
    */
   readonly key?: string | undefined
 }

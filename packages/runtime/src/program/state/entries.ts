@@ -30,9 +30,8 @@ export type Step =
  */
 export interface Declaration {
   /**
-   * A store with `perKey` uses the type `declareRecords`. Release 0.3.0 does not know that type, so
-   * its replicas stop at this entry. They would otherwise misread the records of all keys as one
-   * shared state.
+   * A store with `perKey` uses the type `declareRecords`. A replica whose program has the other
+   * form stops at this entry, instead of misreading the state.
    */
   readonly type: 'declare' | 'declareRecords'
   readonly version: number

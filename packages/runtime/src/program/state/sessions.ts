@@ -22,9 +22,8 @@ const SESSIONS_MAX = 4_096
 /** The limit on the total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
 /**
- * The maximum number of stored responses. It is not enforced while a replica applies log entries in
- * the format of release 0.2.0. That release has no such limit, and all replicas must evict the same
- * sessions.
+ * The maximum number of stored responses. It is not enforced while a replica replays commands from
+ * its log. They were logged without such a limit, and a replay must evict the same sessions.
  */
 const RESPONSES_MAX = 262_144
 /**
@@ -42,7 +41,7 @@ const USER_WEIGHT_MAX = LENGTH_MAX / 8
 
 /**
  * A floor above every sequence number. Raising a session's floor to this value ends the session,
- * because all its calls are then refused. This also works on replicas of release 0.3.0.
+ * because all its calls are then refused.
  */
 export const ENDED_FLOOR: number = 2 ** 53
 

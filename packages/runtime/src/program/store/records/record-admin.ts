@@ -22,8 +22,7 @@ import type { StoredRecord } from './record.ts'
 /**
  * A request to write documents to one shard. The sender must have validated the documents, and
  * their keys must be distinct. Only the resulting changes are written to the replicated log, never
- * the request. A host of release 0.4.0 does not know this request, and responds as if a client
- * session had expired (`EXPIRED`).
+ * the request.
  */
 export interface WriteRequest {
   readonly type: 'write'

@@ -55,8 +55,8 @@ export function derivedIdentities(parent: string): Identities {
 }
 
 /**
- * Returns a timer's identity. Some timers have no stored identity, for example those that release
- * 0.3.0 wrote. Their identity is derived from values that a backup preserves.
+ * Returns a timer's identity. If the timer has no stored identity, it is derived from values that a
+ * backup preserves.
  *
  * @param scope - the record's key in a store with `perKey`, or the shard number in a store with
  *   `initial`. The shard number cannot be used for a record, because a restore may move the record

@@ -38,12 +38,6 @@ export class TaskLog {
     this.#write('error', name, message)
   }
 
-  oldLeader(name: string): void {
-    const message =
-      'tasks are waiting, because a host of release 0.3.0 runs their shard: upgrade it'
-    this.#write('warn', name, message)
-  }
-
   #write(
     level: 'debug' | 'warn' | 'error',
     task: string,

@@ -16,8 +16,7 @@ import type { StepContext, TaskRequest } from './task-steps.ts'
  *
  * A task's result is stored even if it exceeds the quota, because the task's `done` command needs
  * the result and may itself free space. The added bytes are recorded as an `Overdraft`, so that
- * their total can be limited. Release 0.4.0 ignores overdrafts, so if any host runs that release,
- * this function throws the quota error instead of storing the result.
+ * their total can be limited.
  */
 export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boolean {
   const { machine } = runner
@@ -33,7 +32,7 @@ export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boo
   try {
     return runStep(runner, found, request, request.step === 'succeed')
   } catch (error) {
-    if (runner.refusals === refusals || !runner.keepsWork) throw error
+    if (runner.refusals === refusals) throw error
   }
   const { growth } = writes
   runStep(runner, found, request, false)
@@ -61,7 +60,7 @@ function runStep(
         // A failure is expected if the error is an `ApplicationError` (recognized by its `details`)
         // and the task has a `failed` command to handle it.
         if (error === undefined || (timer !== undefined && error.details !== undefined)) return
-        const kept = runner.keepsWork && {
+        const kept = {
           cause: request.step === 'fail' ? request.cause : undefined,
           // Keep the task so that an operator can retry it, unless it has a `failed` command. That
           // command runs now, and a retry would run a second `done` or `failed` for the same task.

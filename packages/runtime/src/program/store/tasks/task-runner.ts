@@ -6,7 +6,7 @@
 // causes no log writes, and does not delay timers or commands.
 import type { AbortOptions, CallOptions, Random, ShardId, Unsubscribe } from '@quorate/core'
 import { BackgroundJob } from '../../replica/background.ts'
-import { EXPIRED, MOVED } from '../../calls/messages.ts'
+import { MOVED } from '../../calls/messages.ts'
 import { TASK_LEASE_MS } from './task-steps.ts'
 import { requestBatcher } from '../../calls/request-batcher.ts'
 import { within } from '../../../time/waiting.ts'
@@ -253,7 +253,6 @@ export class TaskRunner {
         let response = await source.send(text, options).catch(() => '{}')
         if (response === MOVED)
           response = await follow(stored.key ?? '', text, options).catch(() => '{}')
-        if (response === EXPIRED) this.#log.oldLeader(stored.name)
         return (JSON.parse(response) as { readonly value?: boolean }).value
       },
       call: (signal, refusals) => callTask(spec.tasks, stored, signal, use, refusals),

@@ -42,8 +42,7 @@ export type TaskStep =
 
 /**
  * A request to run one step. Only hosts may send this request, so it is refused if it comes from a
- * remote client. The response says whether the step was accepted. A host of release 0.3.0 does not
- * know this request, and responds with `EXPIRED`.
+ * remote client. The response says whether the step was accepted.
  */
 export type TaskRequest = TaskStep & {
   readonly type: 'task'

@@ -15,8 +15,7 @@ const CAUSES_MAX = 3
 
 /**
  * Returns the entries of the failure log with their ids. An entry is skipped if a pending timer or
- * task has the same id. This happens when a host of release 0.3.0 reuses an id, because that
- * release does not delete the old failure.
+ * task has the same id. Stored data can have such a pair, and the failure is then outdated.
  */
 export function failedTimers(timers: StoredTimers): readonly (readonly [string, FailedTimer])[] {
   // A failure that the current batch of commands has deleted is still present as `undefined`.

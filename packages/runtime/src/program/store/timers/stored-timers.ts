@@ -3,9 +3,9 @@
 // Besides timers, that object holds tasks and the failure log, which lists the failed timers and
 // tasks. The code that moves, backs up and cancels timers therefore handles those entries too.
 //
-// Hosts of release 0.3.0 treat every entry as a timer. Tasks and the failure log are therefore
-// stored with a due time `at` that is never reached, so that those hosts replicate them without
-// running them. The types of tasks and of the failure log do not declare `at`.
+// In the stored format, every entry has the shape of a timer. Tasks and the failure log therefore
+// have a due time `at` that is never reached. The types of tasks and of the failure log do not
+// declare `at`.
 import type { Invocation } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
 
@@ -59,9 +59,8 @@ export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 
   /** The chain of the error's causes. */
   readonly cause?: string | undefined
   /**
-   * The timer or task to run on a retry. If this field is absent, no retry is possible. That is the
-   * case if the task has a `failed` command, or if the cluster had a host of release 0.4.0 at the
-   * time of the failure.
+   * The timer or task to run on a retry. If this field is absent, no retry is possible. For
+   * example, a task with a `failed` command is not kept.
    */
   readonly work?: KeptWork | undefined
 }

@@ -58,10 +58,9 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   const { id, key = timer.key } = due
   const { refusals, failure, machine } = runner
   const identity = runner.identityOf(due, timer)
-  // A timer stored by release 0.3.0 lacks the field `identity`, the timer's UUID. If the timer's
-  // command schedules the timer again, the new timer has that field and is therefore larger. Exempt
-  // this growth from the quota check, so that a repeating timer keeps firing when the quota is
-  // full.
+  // A stored timer may lack the field `identity`, the timer's UUID. If the timer's command
+  // schedules the timer again, the new timer has that field and is therefore larger. Exempt this
+  // growth from the quota check, so that a repeating timer keeps firing when the quota is full.
   const allowance = timer.identity === undefined ? footprint({}, 'identity', identity) : 0
   const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
   // Copy the timer, so that a command that modifies its arguments does not change the stored timer.
@@ -71,7 +70,7 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   if (runner.refusals > refusals || isUnknown) postpone(runner, due, timer)
   else if (isErrorResponse(response)) {
     const failed = { ...timer, at: runner.now(), error: errorText(response) }
-    const kept = runner.keepsWork && {
+    const kept = {
       cause: causeText(runner.outcomes.at(-1)?.thrown),
       work: keptWork({ ...timer, identity }),
     }

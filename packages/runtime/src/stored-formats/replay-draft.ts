@@ -1,5 +1,6 @@
-// Runs a command of a log that release 0.2.0 wrote, on the state itself. The result must equal that release's, including
-// the order of keys after a rollback, so this file must not change.
+// Runs a command of a log that release 0.2.0 wrote, on the state itself. The result must equal that
+// release's, including the order of keys after a rollback, so this file must not change. The test
+// `upgrade/custom-stores` needs it.
 import { checkDense, checkKey, copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 

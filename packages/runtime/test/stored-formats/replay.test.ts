@@ -1,24 +1,30 @@
-// A command machine and its client without consensus: rollback, snapshots, and retries after lost responses.
-import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
-import { commandClient, commandMachine } from '@quorate/runtime'
-import type { StateFunctions } from '@quorate/runtime'
+// The replay of a log that holds commands: rollback, snapshots, and retries after lost responses.
+import { QuorateError, createRandom, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { StateDefinition, StateFunctions } from '@quorate/runtime'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { watch } from '@quorate/test-support/runtime/world'
 import { expect, test } from 'vitest'
+import { SessionClient } from '../../src/program/calls/session-client.ts'
+import { programOf } from '../../src/program/program.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
 
 const initial = { count: 0, list: [{ n: 2 }, { n: 1 }], map: { a: 1 } as Record<string, unknown> }
 type State = typeof initial
 
+const machineOf = (definition: StateDefinition<State>): ProgramMachine =>
+  new ProgramMachine(programOf(definition), { defer: (next) => queueMicrotask(next) })
+
+/** Logs each request of a client, in the format of release 0.2.0. */
 function group(more: StateFunctions<State> = {}) {
   const commands = { add: (state: State, by = 1) => (state.count += by), ...more }
   const definition = { initial, commands, queries: { count: (state: State) => state.count } }
   const clock = settlingClock()
   const self = {
     clock,
-    machine: commandMachine(definition),
+    machine: machineOf(definition),
     log: [] as Uint8Array[],
     losesResponses: false,
-    state: () => self.machine.read((state) => state),
+    state: () => self.machine.read((state: State) => state),
     apply: (payload: Uint8Array): Uint8Array =>
       (self.machine.apply([{ index: 1, payload }]) as [Uint8Array])[0],
     /** Replaces the machine by one that is restored from its snapshot. */
@@ -28,20 +34,23 @@ function group(more: StateFunctions<State> = {}) {
         for (let at = 0; at < bytes.length; at += chunkBytes)
           yield bytes.subarray(at, at + chunkBytes)
       }
-      self.machine = commandMachine(definition)
+      self.machine = machineOf(definition)
       await self.machine.restore(chunks())
     },
   }
-  const client = commandClient({
+  const client = new SessionClient({
     clock,
     random: createRandom(1),
-    initial,
-    query: async (bytes) => self.machine.query(bytes),
-    async propose(payload) {
+    query: async (text) => decodeUtf8(self.machine.query(encodeUtf8(text))),
+    async send(text) {
+      const request = JSON.parse(text) as { readonly type: string }
+      const payload = encodeUtf8(
+        request.type === 'open' ? JSON.stringify({ ...request, initial }) : text,
+      )
       self.log.push(payload)
       const response = self.apply(payload)
       if (self.losesResponses) throw new QuorateError('OUTCOME_UNKNOWN', 'lost')
-      return response
+      return decodeUtf8(response)
     },
   })
   return Object.assign(self, { client })
@@ -154,9 +163,11 @@ test('the initial state comes from the log, reads cannot write, and unknown entr
   const one = group()
   await one.client.call('add', [])
   const [open, add] = one.log as [Uint8Array, Uint8Array]
-  one.machine = commandMachine({ initial: { ...initial, count: 7 }, commands: {} })
+  one.machine = machineOf({ initial: { ...initial, count: 7 }, commands: {} })
   one.apply(open)
-  expect(() => one.machine.read((state) => state.list.pop())).toThrow('only a running command')
+  expect(() => one.machine.read((state: State) => state.list.pop())).toThrow(
+    'only a running command',
+  )
   expect(one.state()).toEqual(initial)
   expect(() => one.apply(add)).toThrow('"add" is not defined on this host')
   expect(() => one.apply(encodeUtf8('{}'))).toThrow('another state machine')
