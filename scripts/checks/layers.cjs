@@ -27,7 +27,7 @@ const layers = {
     'repair scrub',
     'log',
     'recovery snapshots',
-    'allocation lock+compat',
+    'allocation lock',
     'format pipe groups metrics',
     'files',
   ],
@@ -66,10 +66,10 @@ const layers = {
     '*.ts',
   ],
   log: [
-    'index.ts',
+    'index.ts internal.ts',
     'host recovery',
     'backup',
-    'placement+compat client',
+    'placement+stored-formats client',
     'replica',
     'disk',
     'wire',
@@ -90,7 +90,7 @@ const layers = {
     'server/monitor server/auth',
     'server/topics server/stores membership json',
     'client',
-    'tls net process state compat server/permissions',
+    'tls net process state stored-formats server/permissions',
   ],
 }
 

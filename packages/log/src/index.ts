@@ -9,9 +9,3 @@ export type { LogAction } from './host/actions.ts'
 export { createLog, type ClusterLogOptions, type LogOptions } from './host/create-log.ts'
 export { serveLog, type ServeLogOptions } from './host/serve-log.ts'
 export type * from './log.ts'
-export {
-  offlineLog,
-  type LogRecoveryPlan,
-  type OfflineLog,
-  type StoredPartition,
-} from './recovery/offline-log.ts'

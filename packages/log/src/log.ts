@@ -414,8 +414,6 @@ export interface Log extends Closeable {
    * ```
    *
    * @throws `INVALID_OPTIONS` if a limit is neither a positive integer nor `null`.
-   * @throws `TIMEOUT` if a host of a log on fixed hosts is down.
-   * @throws `NOT_SUPPORTED` if a host of a log on fixed hosts runs a release without `changeTopic`.
    */
   changeTopic(name: string, change: TopicChange & CallOptions): Promise<Topic>
   /**
@@ -553,7 +551,6 @@ export interface Log extends Closeable {
    *
    * @returns The new offsets.
    * @throws `INVALID_OPTIONS` if the offset is outside the retained records.
-   * @throws `NOT_SUPPORTED` if a host runs a release without `resetGroup`.
    */
   resetGroup(topic: string, group: string, options: ResetGroupOptions): Promise<readonly Position[]>
   /**

@@ -1,5 +1,4 @@
 // Changes of retention, and the list of consumer groups.
-import { QuorateError } from '@quorate/core'
 import { expect, it } from 'vitest'
 import { simulated } from './support/sim-log.ts'
 
@@ -37,17 +36,16 @@ it('refuses invalid changes', () =>
     })
   }))
 
-it('changes nothing while other hosts do not know the command', () => {
-  const earlier = new QuorateError('NOT_SUPPORTED', 'an unknown request')
-  const refusal = (request: Uint8Array): Error | undefined =>
-    /changeTopic|endpoint/.test(new TextDecoder().decode(request)) ? earlier : undefined
-  return simulated({ refusal }, async ({ log }) => {
-    await log.createTopic('t')
-    await expect(log.changeTopic('t', { retention: { ms: 1 } })).rejects.toThrow('upgrade it')
-    await expect(log.resetGroup('t', 'g', { to: 'next' })).rejects.toThrow('upgrade it')
-    expect((await log.topics()).map(({ retention }) => retention)).toEqual([{}])
-  })
-})
+it('changes a topic and resets a group while one of the fixed hosts is down', () =>
+  simulated({}, async ({ log, cluster }) => {
+    await log.createTopic('t', { partitions: 1 })
+    cluster.crash('c')
+    const { retention } = await log.changeTopic('t', { retention: { ms: 1 }, timeoutMs: 60_000 })
+    expect(retention).toEqual({ ms: 1 })
+    expect(await log.resetGroup('t', 'g', { to: 'next', timeoutMs: 60_000 })).toMatchObject([
+      { offset: 0 },
+    ])
+  }))
 
 it('lists the groups of a topic with their lag', () =>
   simulated({}, async ({ log, pass }) => {

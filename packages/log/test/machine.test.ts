@@ -261,7 +261,7 @@ describe('the state of a partition', () => {
     const roster = new Roster(1, 0)
     const owner = { member: 'n', leaseMs: 100 }
     const beat = (member: string, nowMs: number): string =>
-      roster.heartbeat({ ...heartbeat, member }, owner, nowMs)
+      roster.heartbeat({ ...heartbeat, member, owned: [] }, owner, nowMs)
     expect([beat('n', 0), beat('o', 100)]).toEqual(['keep', 'acquire'])
     // Both propose a change from the same fence, so only one gets a grant.
     expect(beat('n', 101)).toBe('acquire')
@@ -272,7 +272,7 @@ describe('the state of a partition', () => {
     const roster = new Roster(2, 1_000)
     const beat = (nowMs: number): string => {
       roster.noteProvisional(nowMs < 2_200, nowMs)
-      return roster.heartbeat(heartbeat, { member: 'other', leaseMs: 500 }, nowMs)
+      return roster.heartbeat({ ...heartbeat, owned: [] }, { member: 'other', leaseMs: 500 }, nowMs)
     }
     expect([2_000, 2_200, 2_699, 2_700].map(beat)).toEqual(['wait', 'wait', 'wait', 'acquire'])
   })
@@ -280,9 +280,8 @@ describe('the state of a partition', () => {
   it('honours the lease that an earlier leader granted', () => {
     const roster = new Roster(2, 1_000)
     const owner = { member: 'other', leaseMs: 500 }
-    expect([1_499, 1_500].map((nowMs) => roster.heartbeat(heartbeat, owner, nowMs))).toEqual([
-      'wait',
-      'acquire',
-    ])
+    expect(
+      [1_499, 1_500].map((nowMs) => roster.heartbeat({ ...heartbeat, owned: [] }, owner, nowMs)),
+    ).toEqual(['wait', 'acquire'])
   })
 })

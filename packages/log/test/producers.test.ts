@@ -1,4 +1,4 @@
-// The eviction of idle named producers: retries, limits, earlier releases and backups.
+// The eviction of idle named producers: retries, limits, stored versions and backups.
 import { Readable } from 'node:stream'
 import { crashFs } from '@quorate/sim'
 import { all } from '@quorate/test-support/log/records'
@@ -85,7 +85,7 @@ it('the largest state fits into one request of a restore', () => {
   expect(readRequest(pack({ op: 'import', ...address, state })).head.op).toBe('import')
 })
 
-it('manifests and snapshots keep evictions, in a version that release 0.2.0 refuses', async () => {
+it('manifests and snapshots keep evictions, and are marked with a version of their own', async () => {
   const files = simFiles({ fs: crashFs(), pace: async () => {} })
   const open = (path: string) => PartitionMachine.open(files, path, topicSettings({}, 1))
   const [machine, copy] = [await open('/p'), await open('/q')]
@@ -98,13 +98,8 @@ it('manifests and snapshots keep evictions, in a version that release 0.2.0 refu
   expect(() => unpack(contentOf(chunk!))).toThrow('upgrade')
 })
 
-it('eviction begins once all topic hosts are upgraded, and survives a restore and the loss of a host', async () => {
-  let outdated = ''
-  const response = (host: string, request: Uint8Array): Uint8Array | undefined =>
-    host === outdated && Buffer.from(request).includes('"endpoint"')
-      ? pack({ instance: host, wallMs: 0 })
-      : undefined
-  await simulated({ isManaged: true, response }, async ({ cluster, log, sections }) => {
+it('eviction begins at the limit, and survives a restore and the loss of a host', async () => {
+  await simulated({ isManaged: true }, async ({ cluster, log, sections }) => {
     const section = sections.get('a')!
     const restore = (records: Uint8Array[]) =>
       section.import(Readable.from(records), { overwrite: true })
@@ -120,10 +115,6 @@ it('eviction begins once all topic hosts are upgraded, and survives a restore an
           state: { first: 0, next: 0, committed: [], fence: 0, producers },
         }),
       ])
-    await restoreFilled({ replicas: 1 })
-    for (outdated of 'abc')
-      await expect(send('new')).rejects.toThrow(`host ${outdated} has not confirmed`)
-    outdated = ''
     await restoreFilled({})
     expect(await send('new')).toMatchObject([{ offset: 0 }])
     await restore(await all(section.export({})))

@@ -67,8 +67,8 @@ export interface MembershipChange {
   /**
    * Whether a table changes the owners of as few shards as it can.
    *
-   * `false` gives exactly the table that releases up to 0.3.0 computed. Use it to repeat a change
-   * that such a release made, if the resulting table was not stored. A store detects this by itself.
+   * `false` chooses the owners without regard to the previous owners, and its result never changes between releases.
+   * Use it to repeat a change whose table was computed that way and not stored. A store detects this by itself.
    *
    * @defaultValue `true`
    */

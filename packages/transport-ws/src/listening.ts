@@ -484,8 +484,7 @@ const STATUS: Readonly<Record<number, string>> = {
 
 /**
  * Whether the request is a token probe (see {@link GateOptions.refusesTokenProbes}). Node clients
- * mark a probe with a header. Browsers use a query parameter instead, and so do all clients of
- * release 0.6.0.
+ * mark a probe with a header. Browsers use a query parameter instead.
  */
 function isTokenProbe({ headers, url = '' }: IncomingMessage): boolean {
   return TOKEN_PROBE in headers || url.split(/[?&]/).includes(TOKEN_PROBE)

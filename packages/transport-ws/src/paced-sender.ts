@@ -11,8 +11,7 @@ import { WebSocket } from 'ws'
 const PIECE_BYTES = 262_144
 /**
  * Maximum number of fragments in a sent message. Very large messages use larger fragments to stay
- * within this limit. A peer that runs the first build of release 0.0.0 refuses a message with more
- * than 64 fragments.
+ * within this limit. It must not exceed {@link FRAGMENTS_MAX}, the limit of the receiver.
  */
 const PIECES_MAX = 60
 

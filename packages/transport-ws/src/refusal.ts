@@ -1,5 +1,5 @@
 // Lets a listener tell a client why it was refused: its credentials have expired, or the port has none
-// to check. The listener adds a header to its response, which older clients ignore.
+// to check. The listener adds a header to its response.
 import type { IncomingMessage } from 'node:http'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { NO_CREDENTIALS } from './credentials.ts'

@@ -227,7 +227,7 @@ test('PacedSender sends a ping after every 256 KiB and splits a message into at 
   const sender = new PacedSender(ws.parts[0])
   for (const length of [262_143, 1, 262_145]) sender.send(new Uint8Array(length), () => {})
   expect(ws.seen.splice(0)).toEqual([262_143, 1, 'ping', 262_144, 'ping', 1])
-  // Hosts of older releases refuse a message with more than 64 fragments.
+  // A very large message has larger fragments.
   sender.send(new Uint8Array(20_000_000), () => {})
   expect(ws.sizes.length).toBeLessThanOrEqual(64)
   expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)

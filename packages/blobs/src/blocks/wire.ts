@@ -28,7 +28,7 @@ export type BlockRequest =
   | { readonly kind: 'drained' }
   /** Empty; the receiver runs a maintenance pass soon. */
   | { readonly kind: 'maintain' }
-  /** One byte: 1 if the receiver's disk cannot take more blocks. Unknown to 0.2.0 and earlier. */
+  /** One byte: 1 if the receiver's disk cannot take more blocks. */
   | { readonly kind: 'full' }
 
 export const requestCodec: Codec<BlockRequest> = {

@@ -84,7 +84,7 @@ export class Registry {
         found ?? { format: FORMAT, id: newId, replicas: replicas ?? 3, hosts: [] },
       )
       const factor = Math.max(record.replicas, replicas ?? 1)
-      // A store of a release before 0.2.0 follows the cluster only if that does not change its factor.
+      // A stored record without `followsCluster` follows the cluster only if that does not change its factor.
       const followsCluster =
         view === undefined
           ? record.followsCluster

@@ -101,7 +101,7 @@ async function objectionTo(
   }
   const count = await countBlocks()
   if (count?.hosts.find((host) => host.id === id)?.reachable !== false)
-    return `the blocks of ${store} have not been counted without it yet: retry, and upgrade the host if it runs an earlier release`
+    return `the blocks of ${store} have not been counted without it yet: retry`
   if (count.unavailable > 0)
     return `it may hold the last replica of blobs such as ${JSON.stringify(count.unavailableNames[0])}: start the host, or delete the blobs that "quorate verify" lists`
   if (count.underReplicated > 0)

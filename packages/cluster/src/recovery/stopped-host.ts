@@ -157,7 +157,7 @@ export function otherGroupWarnings<Report extends ClusterReport>({
   if (catalog !== undefined) {
     throw new QuorateError(
       'NOT_SUPPORTED',
-      `group ${catalog} has lost its quorum, and lists topics that the cluster does not place: recover them first with offlineLog of @quorate/log (a group of your own with offlineGroups), or use "quorate recover" for a data directory of openStore`,
+      `group ${catalog} has lost its quorum, and lists topics that the cluster does not place: recover them first with offlineLog of @quorate/log/internal (a group of your own with offlineGroups), or use "quorate recover" for a data directory of openStore`,
     )
   }
   if (stuck.length === 0) return []

@@ -127,10 +127,7 @@ export class TopicsSection implements PositionedSection {
       )
     }
     const names = new Set(topics.map(({ name }) => name))
-    const existing = await this.#withList(options, async (list) => {
-      await list.requireUpgraded?.(list.hosts())
-      return [...list.topics.values()]
-    })
+    const existing = await this.#withList(options, (list) => [...list.topics.values()])
     const taken = existing.find(({ name }) => names.has(name))
     if (taken !== undefined && !options.overwrite) throw nameInUse(taken.name)
     const kept = existing.filter(({ name }) => !names.has(name))

@@ -1,7 +1,6 @@
 // The protocol of topic clients, for the shared connection. A frame holds one request, and the first asks who the host is.
 import type { Codec, HostWelcome, TimedRequest } from '@quorate/cluster/internal'
 import { MESSAGE_RECORD, okReply, PING_TIMEOUT_MS, WELCOME_RECORD } from '@quorate/cluster/internal'
-import { isQuorateError } from '@quorate/core'
 import { EMPTY, numbered, pack, unnumbered, unpackReply } from '../wire/message.ts'
 import type { Endpoint } from '../wire/requests.ts'
 import { HELLO_CALL, HINT_CALL } from '../wire/requests.ts'
@@ -17,15 +16,9 @@ export type LogWelcome = HostWelcome & Pick<Endpoint, 'diskId'>
 
 export const logCodec: Codec<LogRequest, LogWelcome> = {
   hello: () => numbered(HELLO_CALL, pack({ op: 'endpoint' })),
-  readWelcome(body, address) {
-    try {
-      const { instance, diskId } = unpackReply<Endpoint>(body).head
-      return { host: instance, diskId, commandBytesMax: 0 }
-    } catch (error) {
-      // Release 0.1.0 lacks the request.
-      if (isQuorateError(error, 'NOT_SUPPORTED')) return { host: address, commandBytesMax: 0 }
-      throw error
-    }
+  readWelcome(body) {
+    const { instance, diskId } = unpackReply<Endpoint>(body).head
+    return { host: instance, diskId, commandBytesMax: 0 }
   },
   writer() {
     let frame = EMPTY
@@ -51,9 +44,8 @@ export const logCodec: Codec<LogRequest, LogWelcome> = {
     )
   },
   sizeOf: ({ bytes }) => bytes.length,
-  // Hosts up to 0.3.0 drop responses that a full connection cannot take, so a retry is sent while other frames arrive.
-  isSame: (pending, retry, isStalled) =>
-    pending === retry || (isStalled && pending.bytes === retry.bytes),
+  // A host responds to every request, so a retry waits for the response to the pending attempt.
+  isSame: (pending, retry) => pending.bytes === retry.bytes,
   ping: { bytes: pack({ op: 'endpoint' }), timeoutMs: PING_TIMEOUT_MS },
   movableAfterMs: ({ heldMs }) => heldMs,
   redialsOnTimeout: () => true,

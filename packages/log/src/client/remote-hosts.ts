@@ -5,7 +5,7 @@ import type { ClientDialer, Clock, ConnectionObserver, Logger, Random } from '@q
 import { QuorateError } from '@quorate/core'
 import { shownAddress } from '@quorate/core/internal'
 import { pack, unpack } from '../wire/message.ts'
-import type { Address, Endpoint, Replies } from '../wire/requests.ts'
+import type { Address, Endpoint, NamedEndpoint, Replies } from '../wire/requests.ts'
 import { ATTEMPT_MS, keyOf, POLL_MS, readHint } from '../wire/requests.ts'
 import type { LogRequest, LogWelcome } from './codec.ts'
 import { logCodec } from './codec.ts'
@@ -33,7 +33,7 @@ export class RemoteHosts {
   readonly pool: Pool<LogRequest, LogWelcome>
   readonly #options: RemoteOptions
   readonly #calls: RoutedCalls<LogRequest>
-  /** By host id, or by address for releases before 0.3.0. */
+  /** By host id. */
   readonly #endpoints = new Map<string, Endpoint & { readonly address: string }>()
   readonly #routes = new Map<string, Route>()
   #discoverAtMs = -Infinity
@@ -136,20 +136,20 @@ export class RemoteHosts {
 
   #onDiscovery(body: Uint8Array): void {
     const { members, endpoints } = unpack<Partial<Replies['hosts']>>(body).head
-    // An error, as from a release before 0.3.0.
+    // The response is an error, such as that of a host that cannot list the topics yet.
     if (members === undefined || endpoints === undefined) return
     for (const id of this.#endpoints.keys()) if (!members.includes(id)) this.#endpoints.delete(id)
     this.#learn(endpoints)
   }
 
-  #learn(endpoints: readonly Endpoint[]): void {
+  #learn(endpoints: readonly NamedEndpoint[]): void {
     for (const { id, instance, diskId, address } of endpoints) {
       // Credentials that were meant for TLS must not be sent without it.
       if (
         address !== undefined &&
         (isEncrypted(address) || !this.#options.addresses.some(isEncrypted))
       )
-        this.#endpoints.set(id ?? address, { instance, diskId, address })
+        this.#endpoints.set(id, { instance, diskId, address })
     }
     const addresses = new Map(
       [...this.#endpoints.values()].map((one) => [one.instance, one.address]),

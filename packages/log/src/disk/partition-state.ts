@@ -13,13 +13,16 @@ export const GROUPS_MAX = 1_024
 
 type Append = Request<'append'> & { readonly count: number; readonly timeMs: number }
 /** Takes effect if the group still has the fence `fence`; 0 for a new group. */
-type Acquire = Requests['heartbeat'] & { readonly op: 'acquire'; readonly fence: number }
+type Acquire = Omit<Requests['heartbeat'], 'owned'> & {
+  readonly op: 'acquire'
+  readonly fence: number
+}
 
 export type PartitionCommand =
   | Append
   | Acquire
   | Request<'commit' | 'release' | 'deleteGroup' | 'resetGroup' | 'import'>
-  /** Replicas of release 0.2.0 stop at this command. */
+  /** Until this command, a partition at its limit refuses new named producers. */
   | { readonly op: 'enableEviction' }
   | { readonly op: 'trim'; readonly offset: number }
 

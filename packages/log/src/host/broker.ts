@@ -7,7 +7,7 @@ import { finishesWithin } from '@quorate/core/internal'
 import type { LeaderCallOptions } from '@quorate/runtime/internal'
 import { missingTopic, retentionChange } from '../checks.ts'
 import type { Topic } from '../log.ts'
-import { catalogGroupOf } from '../compat/catalog.ts'
+import { catalogGroupOf } from '../stored-formats/catalog.ts'
 import type { Placement } from '../placement/placement.ts'
 import type { HostContext } from '../replica/context.ts'
 import { retryableIfLocal } from '../replica/local-failure.ts'
@@ -17,6 +17,7 @@ import type {
   Address,
   Endpoint,
   LeaderHint,
+  NamedEndpoint,
   PartitionRequest,
   Replies,
   Request,
@@ -67,7 +68,7 @@ export class Broker {
       const { head, body, user } = readRequest(bytes)
       if ('partition' in head) return this.#answerHere(head, body, user)
       if (head.op === 'endpoint') return this.#endpoint()
-      // The other host only asks whether this release knows the command.
+      // A host of release 0.8.0 asks whether this host knows the command.
       if (head.op === 'changeTopic') return pack({})
       throw new QuorateError('MALFORMED', 'only requests for partitions are forwarded')
     })
@@ -136,7 +137,6 @@ export class Broker {
         `topic "${topic.name}" is being restored; if the restore was interrupted, repeat it or delete the topic`,
       )
     }
-    if (request.op === 'resetGroup') await this.#placement.list().requireUpgraded?.(hosts)
     return hosts
   }
 
@@ -154,7 +154,7 @@ export class Broker {
   }
 
   async #hosts(members: readonly NodeId[]): Promise<Replies['hosts']> {
-    const endpoints: Endpoint[] = []
+    const endpoints: NamedEndpoint[] = []
     const asked = members.map(async (id) => endpoints.push(await this.#endpointOf(id)))
     await finishesWithin(
       this.context.host.clock,
@@ -164,7 +164,7 @@ export class Broker {
     return { members, endpoints }
   }
 
-  async #endpointOf(id: NodeId): Promise<Endpoint> {
+  async #endpointOf(id: NodeId): Promise<NamedEndpoint> {
     const { host, peers } = this.context
     const atMs = host.clock.now()
     let known = this.#endpoints.get(id)
@@ -222,8 +222,7 @@ export class Broker {
       )
     }
     if (request.op === 'scrub') return pack({ end: await partition.scrub(request.offset) })
-    const topicHosts = (): readonly NodeId[] => this.#placement.list().hosts()
-    return partition.answer(request, body, topicHosts, user).catch((error: unknown) => {
+    return partition.answer(request, body, user).catch((error: unknown) => {
       throw retryableIfLocal(error, partition.isImpaired)
     })
   }

@@ -23,8 +23,8 @@ import type { Files } from '../disk/files.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import type { Log } from '../log.ts'
 import { ClusterPlacement } from '../placement/cluster-placement.ts'
-import { catalogGroupOf } from '../compat/catalog.ts'
-import { FixedPlacement } from '../compat/fixed-placement.ts'
+import { catalogGroupOf } from '../stored-formats/catalog.ts'
+import { FixedPlacement } from '../placement/fixed-placement.ts'
 import { LogTime } from '../replica/log-time.ts'
 import { settleAll } from '../tasks.ts'
 import { Peers } from '../wire/peers.ts'
@@ -91,7 +91,7 @@ export interface ClusterLogOptions extends Omit<LogOptions, 'members' | 'rejoin'
   /**
    * The former `members` of a log on fixed hosts.
    *
-   * Its topics migrate once all hosts are upgraded.
+   * Its topics migrate to the shard map.
    *
    * @defaultValue none
    */
@@ -202,7 +202,7 @@ export async function createLogOn(
     const placement = await (cluster === undefined
       ? FixedPlacement.open(context, members, origin.rejoin())
       : ClusterPlacement.open(context, cluster, origin))
-    // A catalog of release 0.1.0 has no quorum until enough hosts are restarted with topics.
+    // The catalog of fixed placement has no quorum until enough hosts are restarted with topics.
     readinessRuleOf(cluster)?.optionalGroups.add(catalogGroupOf(name))
     const stopping = new AbortController()
     const maintaining = maintain(context, placement, stopping.signal)

@@ -37,7 +37,7 @@ export class LogSession implements Session<LogCall> {
     const message = unnumbered(frame)
     if (message === undefined)
       throw new QuorateError('MALFORMED', 'malformed frame: a request without a number')
-    // Clients of 0.1.0 and 0.2.0 send no hello, so any first request counts as the handshake.
+    // The hello is an ordinary request for the endpoint, so the first request completes the handshake.
     if (!this.#client.isGreeted) this.#client.completeHandshake()
     const { head: id, body: request } = message
     if (id === HELLO_CALL || this.#awaitsLineage) this.#nameCluster()

@@ -2,7 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import { loadDocument, saveDocument } from '../disk/files.ts'
 import type { HostContext } from '../replica/context.ts'
-import { catalogGroupOf } from '../compat/catalog.ts'
+import { catalogGroupOf } from '../stored-formats/catalog.ts'
 
 const IDENTITY = 'identity'
 

@@ -23,8 +23,6 @@ export interface TopicList {
   hosts(): readonly NodeId[]
   /** The replication factor of a topic; `undefined` if it has the default. */
   ownReplicas(topic: Topic): number | undefined
-  /** Rejects unless these hosts know the commands that were added after release 0.1.0. */
-  requireUpgraded?(hosts: readonly NodeId[]): Promise<void>
 }
 
 /** The topics of a log, and this host's replicas of them. */

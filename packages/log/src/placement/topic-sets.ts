@@ -14,7 +14,7 @@ import {
 import type { RetentionChange, Topic, TopicOptions } from '../log.ts'
 import type { HostContext } from '../replica/context.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
-import { CATALOG_IDS_END } from '../compat/catalog.ts'
+import { CATALOG_IDS_END } from '../stored-formats/catalog.ts'
 import type { TopicList } from './placement.ts'
 
 const ATTEMPT = { timeoutMs: ATTEMPT_MS }

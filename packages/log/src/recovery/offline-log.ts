@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import type { GroupId, NodeId } from '@quorate/core'
 import type { OfflineGroups } from '@quorate/runtime'
 import { nodeFiles } from '../disk/node-files.ts'
-import { Catalog, catalogGroupOf } from '../compat/catalog.ts'
+import { Catalog, catalogGroupOf } from '../stored-formats/catalog.ts'
 
 /** A partition of a topic. */
 export interface StoredPartition {

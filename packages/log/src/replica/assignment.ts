@@ -31,7 +31,7 @@ export function assignPartitions(
     }
   }
   for (const [rank, member] of members.entries()) {
-    // Leaders of release 0.1.0 assign round-robin, so those partitions are given up last.
+    // A member gives up its round-robin share last. All leaders must break the tie in the same way.
     offer(
       member,
       member.current.filter((partition) => partition % members.length === rank),

@@ -1,7 +1,7 @@
 // One replica of a partition: answers requests while it leads, and decides what retention deletes.
 import type { OpeningShard } from '@quorate/cluster'
-import type { CallOptions, Clock, NodeId, PoolShare, Replica } from '@quorate/core'
-import { QuorateError, membersOf } from '@quorate/core'
+import type { CallOptions, Clock, PoolShare, Replica } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import { chargeResponse, responseBudget } from '@quorate/core/internal'
 import { Exclusive } from '@quorate/runtime/internal'
 import { BATCH_RECORDS_MAX } from '../checks.ts'
@@ -93,13 +93,12 @@ export class Partition {
   async answer(
     request: Exclude<PartitionRequest, { op: 'scrub' }>,
     body: Uint8Array,
-    topicHosts: () => readonly NodeId[],
     user?: string,
   ): Promise<Uint8Array> {
     const epoch = this.#leaderEpoch()
-    if (request.op === 'append') return this.#append(request, body, topicHosts)
+    if (request.op === 'append') return this.#append(request, body)
     if (request.op === 'import') {
-      if (request.state?.evictions !== undefined) await this.#enableEviction(topicHosts())
+      if (request.state?.evictions !== undefined) await this.#propose({ op: 'enableEviction' })
       return this.#propose(request, body)
     }
     if (
@@ -212,11 +211,7 @@ export class Partition {
     return this.replica.propose(pack(command, body), this.#call)
   }
 
-  async #append(
-    request: Request<'append'>,
-    body: Uint8Array,
-    topicHosts: () => readonly NodeId[],
-  ): Promise<Uint8Array> {
+  async #append(request: Request<'append'>, body: Uint8Array): Promise<Uint8Array> {
     const { time } = this.#context
     const timeMs =
       time.agreed() ?? (await time.estimate(this.replica.consensus().membership.voters))
@@ -229,23 +224,8 @@ export class Partition {
     const reply = await this.#propose(command, body)
     if (unpack<{ error?: { code: string } }>(reply).head.error?.code !== 'LIMIT_EXCEEDED')
       return reply
-    await this.#enableEviction(topicHosts())
-    return this.#propose(command, body)
-  }
-
-  /** Rejects unless every topic host knows the command: any of them may export a backup, and 0.2.0 would omit the evictions. */
-  async #enableEviction(topicHosts: readonly NodeId[]): Promise<void> {
-    const check = async (id: string): Promise<void> => {
-      const endpoint = await this.#context.peers
-        .ask(id, 'endpoint', {}, ATTEMPT_MS / 3)
-        .catch(ignore)
-      if (endpoint?.evictsProducers === true) return
-      const message = `the partition is at its limit of named producers, and host ${id} has not confirmed that it can evict idle ones; start or upgrade that host with topics enabled, or remove it`
-      throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: false })
-    }
-    const hosts = new Set([...topicHosts, ...membersOf(this.replica.consensus().membership)])
-    await Promise.all([...hosts].map(check))
     await this.#propose({ op: 'enableEviction' })
+    return this.#propose(command, body)
   }
 
   async #member(request: Request<'heartbeat' | 'leave'>, epoch: number): Promise<Uint8Array> {
@@ -261,8 +241,10 @@ export class Partition {
         : pack({})
     }
     const verdict = this.#roster.heartbeat(request, owner, nowMs)
-    if (verdict === 'acquire')
-      return this.#propose({ ...request, op: 'acquire', fence, owned: undefined })
+    if (verdict === 'acquire') {
+      const { owned: _owned, ...member } = request
+      return this.#propose({ ...member, op: 'acquire', fence })
+    }
     return pack(
       verdict === 'wait' ? {} : { grant: { fence, offset, revoked: verdict === 'release' } },
     )

@@ -14,7 +14,7 @@ export type Verdict = 'keep' | 'release' | 'acquire' | 'wait'
 interface Lease {
   /** Its end, in monotonic time. */
   readonly untilMs: number
-  readonly owned: Requests['heartbeat']['owned']
+  readonly owned: readonly number[]
 }
 
 export class Roster {
@@ -72,11 +72,7 @@ export class Roster {
   }
 
   #assignee(members: ReadonlyMap<string, Lease>, partition: number): string | undefined {
-    const current = new Map<string, readonly number[]>()
-    for (const [member, { owned }] of members) {
-      if (owned === undefined) return [...members.keys()].toSorted()[partition % members.size]
-      current.set(member, owned)
-    }
+    const current = new Map([...members].map(([member, { owned }]) => [member, owned]))
     return assignPartitions(this.#partitions, current)[partition]
   }
 

@@ -3,7 +3,7 @@ import type { ErrorCode } from '@quorate/core'
 import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
 
 const VERSION = 1
-/** Marks the manifest and snapshots of a partition that evicts producers. Release 0.2.0 would diverge, and refuses them. */
+/** Marks the manifest and snapshots of a partition that evicts producers. */
 export const EVICTING_VERSION = 2
 /** V8 keeps arrays up to this size on its heap, which is much cheaper, until a view of them is taken. */
 const SMALL_BYTES = 64

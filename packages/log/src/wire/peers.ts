@@ -14,7 +14,7 @@ export class Peers {
     this.service = `quorate-log-${name}`
   }
 
-  /** Makes one attempt. A host before 0.2.0 rejects an unknown request with `NOT_SUPPORTED`. */
+  /** Makes one attempt. */
   async ask<O extends Op>(
     to: NodeId,
     op: O,

@@ -89,11 +89,11 @@ export interface Requests {
   import: Address & { readonly state?: ImportedState | undefined }
   /** Verifies records of the receiving host's replica. */
   scrub: Address & { readonly offset: number }
-  /** `owned`: the member's partitions. Clients of release 0.1.0 omit it, and their groups are assigned round-robin. */
+  /** `owned`: the member's partitions. */
   heartbeat: Member & {
     readonly leaseMs: number
     readonly fromNext: boolean
-    readonly owned?: readonly number[] | undefined
+    readonly owned: readonly number[]
   }
   commit: Address & { readonly group: string; readonly fence: number; readonly offset: number }
   release: Address & { readonly group: string; readonly fence: number }
@@ -114,17 +114,21 @@ export interface Grant {
 export interface Endpoint {
   /** A random id of this run of its log. Unlike its name, no host of another cluster has it. */
   readonly instance: string
-  /** Its name, and a random id that survives restarts. Releases before 0.3.0 send neither. */
-  readonly id?: string | undefined
+  /** A random id that survives restarts. */
   readonly diskId?: string | undefined
   /** Its advertised address. */
   readonly address?: string | undefined
 }
 
-/** Sent to a client whose request was forwarded, under the call number {@link HINT_CALL}. */
-export interface LeaderHint extends Address, Endpoint {}
+/** The endpoint of a host, with the host's name. */
+export interface NamedEndpoint extends Endpoint {
+  readonly id: string
+}
 
-/** No call has this number, so clients of release 0.1.0 ignore hints. */
+/** Sent to a client whose request was forwarded, under the call number {@link HINT_CALL}. */
+export interface LeaderHint extends Address, NamedEndpoint {}
+
+/** The number of a hint, which no call has. */
 export const HINT_CALL = 0
 
 /** The number of a client's first request, which asks who the host is. */
@@ -138,10 +142,11 @@ export interface Replies extends Record<keyof Requests, object> {
   endpoint: Endpoint & {
     readonly hasCatalog: boolean
     readonly wallMs: number
-    readonly evictsProducers?: true
+    /** A leader of release 0.8.0 evicts no producer until every host has reported this. */
+    readonly evictsProducers: true
   }
   /** `endpoints` lacks the members that did not respond. */
-  hosts: { readonly members: readonly string[]; readonly endpoints: readonly Endpoint[] }
+  hosts: { readonly members: readonly string[]; readonly endpoints: readonly NamedEndpoint[] }
   scrub: { readonly end?: number | undefined }
   topics: { readonly topics: readonly Topic[] }
   append: { readonly offset: number }
@@ -153,7 +158,7 @@ export interface Replies extends Record<keyof Requests, object> {
   seek: { readonly offset: number }
   offsets: { readonly first: number; readonly next: number; readonly bytes: number }
   lag: { readonly committed?: number | undefined; readonly behind: number }
-  /** Hosts of release 0.1.0 send no details. */
+  /** `details` is present if the request has `withDetails`. */
   groups: GroupOffsets & {
     readonly details?: Pick<ImportedState, 'producers' | 'evictions' | 'fence'> &
       Pick<Membership, 'voters' | 'learners'>
@@ -193,10 +198,9 @@ const FIELDS: { readonly [O in Op]: Record<Exclude<keyof Requests[O], 'topicName
     leaseMs: (value) => isInteger(value, LEASE_MS_MIN, LEASE_MS_MAX),
     fromNext: isBoolean,
     owned: (value) =>
-      value === undefined ||
-      (Array.isArray(value) &&
-        value.length <= TOPIC_PARTITIONS_MAX &&
-        value.every((each) => isInteger(each))),
+      Array.isArray(value) &&
+      value.length <= TOPIC_PARTITIONS_MAX &&
+      value.every((each) => isInteger(each)),
   },
   commit: { ...group, fence: isInteger, offset: isInteger },
   release: { ...group, fence: isInteger },

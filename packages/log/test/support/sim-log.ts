@@ -51,8 +51,6 @@ export interface Setup {
   readonly unmigrated?: readonly string[]
   /** The error with which hosts answer a request of another host. */
   readonly refusal?: (request: Uint8Array) => Error | undefined
-  /** Replaces the response of a host to another host. */
-  readonly response?: (host: string, request: Uint8Array) => Uint8Array | undefined
 }
 
 export async function simulated(
@@ -63,7 +61,6 @@ export async function simulated(
     maintenanceMs = 500,
     staysUp = false,
     refusal,
-    response,
     spares = [],
     unmigrated = [],
     isManaged = false,
@@ -100,7 +97,7 @@ export async function simulated(
           host.serve(service, (request, from) => {
             const error = refusal?.(request)
             if (error !== undefined) throw error
-            return response?.(host.id, request) ?? handler(request, from)
+            return handler(request, from)
           }),
       }
       const hooked = new Proxy(host, {

@@ -5,9 +5,9 @@ import type { NodeId } from '@quorate/core'
 import { membersOf } from '@quorate/core'
 import type { KeyPlan, KvReport } from '@quorate/kv'
 import { planKeys } from '@quorate/kv'
-import type { LogRecoveryPlan, StoredPartition } from '@quorate/log'
+import type { LogRecoveryPlan, StoredPartition } from '@quorate/log/internal'
 import type { SurvivingReplica } from '@quorate/runtime'
-import { areTopicsMigrated } from '../compat/topic-migration.ts'
+import { areTopicsMigrated } from '../stored-formats/topic-migration.ts'
 import { shownRange } from '../output/keys.ts'
 
 /** The kind of the topics of a host. */

@@ -80,8 +80,8 @@ export function replicaAssignment(problem: TableProblem, owners?: Uint16Array): 
 /**
  * Works out the table that moves least from `problem.before`.
  *
- * @param keepOwners whether to keep the previous leaders too. Without it, the result must stay that
- * of release 0.3.0, because stores recompute their first table at every start.
+ * @param keepOwners whether to keep the previous leaders too. Without it, the result must never
+ * change, because stores recompute their first table at every start.
  */
 export function solveTable(problem: TableProblem, keepOwners = false): Rows {
   const a = replicaAssignment(problem)

@@ -63,10 +63,7 @@ export const SNAPSHOT_DIRECTORY = 'snapshots'
 export const META_FILE = 'meta'
 /** A file of zeros that is deleted to free space when the disk is full. */
 export const BALLAST_FILE = 'ballast'
-/**
- * The ballast until it has its full size. Earlier releases, such as 0.3.0, assume that `ballast` has the full size.
- * They delete `.tmp` files at the start, so after a downgrade they replace this file with a full ballast.
- */
+/** The ballast until it has its full size. A file named `ballast` always has the full size. */
 export const SMALL_BALLAST_FILE = 'ballast-small.tmp'
 /** A file that says that a repair may have dropped groups, and lists the uncertain ones. */
 export const REPAIRED_FILE = 'repaired'

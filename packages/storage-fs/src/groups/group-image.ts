@@ -131,7 +131,7 @@ export class GroupImage {
   /** Points an entry to its copy at `position`; returns `false` if the entry has been removed or replaced since. */
   place(index: LogIndex, epoch: Epoch, kind: number, size: number, position: number): boolean {
     const { table, epochs } = this
-    // Early 0.0.0 builds salvaged a log with the state of a group in one segment only, which may be gone.
+    // A salvaged log may have had the state of a group in one segment only, which may be gone.
     if (this.identity === undefined && this.append(index, epoch, kind, size, position)) return true
     if (index < table.first || index > table.last) return false
     if (table.isMissing(index)) {

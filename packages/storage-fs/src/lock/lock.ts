@@ -7,7 +7,8 @@ import { QuorateError, systemCode } from '@quorate/core'
 import type { Unlock } from '../files/fs.ts'
 import type { KernelLock } from './kernel-lock.ts'
 import { lockWithKernel } from './kernel-lock.ts'
-import { acquireLegacyLock, lockText, mayHaveLegacyOwner } from '../compat/legacy-lock.ts'
+import { lockText, mayHaveHiddenOwner } from './lock-text.ts'
+import { lockWithName } from './named-lock.ts'
 import { isSocketLocked, lockWithSocket } from './socket-lock.ts'
 
 /**
@@ -61,7 +62,7 @@ export async function lockFile(
   }
   try {
     if (!isLocked) refuseUnsafe(path, system)
-    const locks = [() => acquireLegacyLock(path, platform)]
+    const locks = [() => lockWithName(path, platform)]
     if (platform === 'linux') locks.push(() => lockWithoutKernel(dirname(path), isLocked))
     for (const lock of locks) {
       const unlock = await lock()
@@ -105,7 +106,7 @@ function refuseUnsafe(path: string, { platform, isLocal }: LockSystem): void {
   if (platform === 'win32') return
   if (platform !== 'linux') throw refusal(directory, 'its file system locks no files')
   if (!isLocal(directory)) throw refusal(directory, 'other machines may see it')
-  if (!mayHaveLegacyOwner(path, directory)) return
+  if (!mayHaveHiddenOwner(path, directory)) return
   throw new QuorateError(
     'STORAGE_LOCKED',
     `an earlier version, or a process that could make no socket, has used ${directory} since this machine started and was not closed, and without the program "flock" nothing tells whether it still runs: make sure that it does not, and remove ${path}`,

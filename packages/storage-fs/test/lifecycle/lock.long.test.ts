@@ -226,17 +226,17 @@ describe('without a program that locks files', () => {
   })
 })
 
-it('looks for the socket of the first release on macOS, and for none that a killed process left', async () => {
+it('on macOS, locks with the kernel alone and creates no socket', async () => {
   const path = join(directory, 'LOCK')
   const system: LockSystem = {
     platform: 'darwin',
     isLocal: () => true,
     lockWithKernel: (file) => ({ fd: openSync(file, 'a+'), isLocked: true }),
   }
-  writeFileSync(`${path}.socket`, '')
   const unlock = await lockFile(path, system)
   expect(unlock).toBeDefined()
-  expect(await lockFile(path, system)).toBeUndefined()
+  expect(readdirSync(directory)).toEqual(['LOCK'])
+  expect(await lockFile(path, { ...system, lockWithKernel: () => 'taken' })).toBeUndefined()
   unlock?.()
 })
 

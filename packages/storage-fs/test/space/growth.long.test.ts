@@ -95,7 +95,7 @@ it('the ballast grows with snapshots, and to its full size before the volume is 
   expect(await ballastWith(500 * MIB)).toEqual([32])
 })
 
-it('a small ballast survives restarts under a name that 0.3.0 deletes, until it has its full size', async () => {
+it('a small ballast survives restarts under a name of its own, until it has its full size', async () => {
   const fs = await (await store(DEFAULTS)).closed()
   const names = (): string[] => fs.readdir('/data').filter((name) => name.startsWith('ballast'))
   Object.assign(fs, { freeBytes: 8 * MIB, tracks: false })

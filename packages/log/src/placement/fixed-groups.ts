@@ -1,5 +1,4 @@
-// Restores the voters of a group after quorum loss, and its preferred leader after a restart. Only for fixed placement, the
-// layout of release 0.1.0.
+// Restores the voters of a group after quorum loss, and its preferred leader after a restart. Only for fixed placement.
 import type { Logger, NodeId, Replica } from '@quorate/core'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 

@@ -1,8 +1,8 @@
-// Fixed placement, the layout of release 0.1.0: topics on a fixed host list, with their own catalog group. Serves logs that
-// have not migrated yet, and programs that call `createLog` without `cluster`.
+// Fixed placement keeps topics on a fixed host list, with their own catalog group. It serves programs that call `createLog`
+// without `cluster`, and logs that have not migrated to the shard map yet.
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { NodeId } from '@quorate/core'
-import { isQuorateError, membersOf, QuorateError } from '@quorate/core'
+import { membersOf, QuorateError } from '@quorate/core'
 import { guardLeave } from '@quorate/runtime/internal'
 import { topicSettings } from '../checks.ts'
 import type { RetentionChange, Topic, TopicOptions } from '../log.ts'
@@ -10,12 +10,12 @@ import type { HostContext } from '../replica/context.ts'
 import { retryableIfLocal } from '../replica/local-failure.ts'
 import { pack, unpack, unpackReply } from '../wire/message.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
-import type { CatalogCommand, Voters } from './catalog.ts'
-import { Catalog, catalogGroupOf } from './catalog.ts'
-import { identify } from '../placement/directory.ts'
+import type { CatalogCommand, Voters } from '../stored-formats/catalog.ts'
+import { Catalog, catalogGroupOf } from '../stored-formats/catalog.ts'
+import { identify } from './directory.ts'
 import type { FixedContext } from './fixed-replicas.ts'
 import { FixedReplicas } from './fixed-replicas.ts'
-import type { Placement, TopicList } from '../placement/placement.ts'
+import type { Placement, TopicList } from './placement.ts'
 
 /** Shorter than one attempt of a leave request, so that the caller gets the reason. */
 const LEAVE_CHECK_MS = 1_000
@@ -93,11 +93,7 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
     return this.#propose({ op: 'createTopic', name, settings, members })
   }
 
-  async change(topic: number, retention: RetentionChange): Promise<Topic> {
-    const { peers } = this.#context
-    await this.#requireSupport(this.hosts(), (to) =>
-      peers.ask(to, 'changeTopic', { topic, retention }),
-    )
+  change(topic: number, retention: RetentionChange): Promise<Topic> {
     return this.#propose({ op: 'changeTopic', topic, retention })
   }
 
@@ -113,10 +109,6 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
     return this.#propose({ op: 'seal', voters })
   }
 
-  requireUpgraded(hosts: readonly NodeId[]): Promise<void> {
-    return this.#requireSupport(hosts, (to) => this.#context.peers.ask(to, 'endpoint', {}))
-  }
-
   override async close(): Promise<void> {
     try {
       await super.close()
@@ -124,24 +116,6 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
       this.#stopGuarding()
       await this.#context.catalogReplica.close()
     }
-  }
-
-  /** Probes all other hosts, because a replica of release 0.1.0 stops at an unknown command. */
-  async #requireSupport(
-    hosts: readonly NodeId[],
-    probe: (to: NodeId) => Promise<unknown>,
-  ): Promise<void> {
-    const check = (to: NodeId): Promise<unknown> =>
-      probe(to).catch((cause: unknown) => {
-        if (isQuorateError(cause, 'NOT_SUPPORTED'))
-          throw new QuorateError(
-            'NOT_SUPPORTED',
-            `host ${to} does not support this change; upgrade it`,
-          )
-        const message = `this change needs all hosts, and ${to} does not answer`
-        throw new QuorateError('UNAVAILABLE', message, { cause })
-      })
-    await Promise.all(hosts.filter((id) => id !== this.#context.host.id).map(check))
   }
 
   /** Every topic needs the catalog, so every member counts, even without a partition. */
@@ -154,7 +128,7 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
     }
     const [first] = this.topics.values()
     if (first === undefined) return undefined
-    return `it holds topics, such as "${first.name}", which cannot move yet; upgrade all hosts, and pass cluster to createLog if you call it. If the host is lost, start an empty machine under the name ${id} first`
+    return `it holds topics, such as "${first.name}", which cannot move yet; wait for their migration to the shard map, and pass cluster to createLog if you call it. If the host is lost, start an empty machine under the name ${id} first`
   }
 
   async #propose<Reply>(command: CatalogCommand): Promise<Reply> {

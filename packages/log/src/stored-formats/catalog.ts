@@ -1,4 +1,5 @@
-// The replicated topic list of fixed placement, the layout of release 0.1.0. Every host keeps it in memory.
+// The catalog is the replicated topic list that release 0.1.0 stored, and that fixed placement still stores. Every host
+// keeps it in memory. tests/integration/test/upgrade/topics.long.test.ts opens such data.
 import type { Command, NodeId, StateMachine } from '@quorate/core'
 import {
   changedRetention,

@@ -1,14 +1,15 @@
 // Migrates the topics of release 0.1.0 to the shard map, without copying records: seal the catalog, adopt each topic, record
 // the completion, drop the catalog. Any host can retry any step. See ADR 61.
+// tests/integration/test/upgrade/topics.long.test.ts migrates such data.
 import type { Cluster, KindHandle } from '@quorate/cluster'
 import type { NodeId } from '@quorate/core'
-import { isQuorateError, QuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Topic } from '../log.ts'
 import type { HostContext } from '../replica/context.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 import { CATALOG_IDS_END, catalogGroupOf } from './catalog.ts'
 import { dropPartitions } from '../placement/directory.ts'
-import { FixedPlacement } from './fixed-placement.ts'
+import { FixedPlacement } from '../placement/fixed-placement.ts'
 import type { KindSettings, TopicSets } from '../placement/topic-sets.ts'
 
 /** What a host knows about the log before the cluster placed it. */
@@ -43,10 +44,9 @@ export class Migration {
 
   /** Takes the next steps, and resolves with whether none remain on this host. Rejects with the reason for a delay. */
   async advance(signal: AbortSignal): Promise<boolean> {
-    const { cluster } = this.#context
     if (!this.isComplete) {
       if (this.fixed === undefined) await this.#findCatalog(signal)
-      else if (cluster.supportsSets()) await this.#migrate(this.fixed, signal)
+      else await this.#migrate(this.fixed, signal)
     }
     if (!this.isComplete) return false
     await this.#context.markManaged()
@@ -64,8 +64,7 @@ export class Migration {
       hosts.map((id) =>
         peers.ask(id, 'endpoint', {}).then(
           ({ hasCatalog }) => hasCatalog,
-          // A log of release 0.1.0 always has a catalog.
-          (error: unknown) => isQuorateError(error, 'NOT_SUPPORTED') || undefined,
+          () => undefined,
         ),
       ),
     )
@@ -74,7 +73,7 @@ export class Migration {
     if (catalogHosts.length > 0) {
       if (!members.includes(host.id))
         throw blockedError(
-          `until all hosts are upgraded, only ${catalogHosts.join(', ')} serve them`,
+          `until the topics are migrated, only ${catalogHosts.join(', ')} serve them`,
         )
       this.fixed = await FixedPlacement.open(this.#context, members, rejoin())
       return

@@ -1,5 +1,4 @@
-// Reconciles this host's replicas with the catalog, and balances their leaders. Only for fixed placement, the layout of
-// release 0.1.0.
+// Reconciles this host's replicas with the catalog, and balances their leaders. Only for fixed placement.
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
@@ -11,9 +10,9 @@ import { settleAll } from '../tasks.ts'
 import { pack } from '../wire/message.ts'
 import type { Address } from '../wire/requests.ts'
 import { ATTEMPT_MS, keyOf } from '../wire/requests.ts'
-import type { Catalog, CatalogCommand } from './catalog.ts'
-import { CATALOG_IDS_END } from './catalog.ts'
-import { dropPartitions } from '../placement/directory.ts'
+import type { Catalog, CatalogCommand } from '../stored-formats/catalog.ts'
+import { CATALOG_IDS_END } from '../stored-formats/catalog.ts'
+import { dropPartitions } from './directory.ts'
 import { preferLeader, promoteLearners } from './fixed-groups.ts'
 
 const REGISTER_RETRY_MS = 100

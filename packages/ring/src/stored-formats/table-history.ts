@@ -1,5 +1,6 @@
 // Remembers how a table was derived. Releases up to 0.3.0 chose other owners in `with()`, and a store that they created
-// needs their table: see `compat/earlier-table.ts` of `@quorate/kv`.
+// needs their table: see `stored-formats/earlier-table.ts` of `@quorate/kv`.
+// tests/integration/test/upgrade/grown-table.long.test.ts opens such data.
 import { sharedState } from '@quorate/core/internal'
 import { readMembers } from '../members.ts'
 import type { MembershipChange } from '../members.ts'
