@@ -24,13 +24,13 @@ test.each([undefined, 2_000])(
     expect([after(afterMs - 1), after(1)]).toEqual(['', 'b'])
     all = ['a']
     clock.advance(250)
-    expect(peers.gauge('kv_hosts_suspect')).toEqual([0, 0])
+    expect(peers.gauge('kv_hosts_suspect')).toEqual([0])
     all = ['a', 'b']
     expect(after(0)).toBe('')
     clock.advance(afterMs + 250)
-    expect(peers.gauge('kv_hosts_suspect')).toEqual([1, 1])
+    expect(peers.gauge('kv_hosts_suspect')).toEqual([1])
     suspicion.close()
-    expect([clock.pending, peers.listeners.size]).toEqual([0, 0])
+    expect([clock.pending, peers.listeners.size]).toEqual([0])
   },
 )
 
@@ -52,11 +52,11 @@ test('under-replicated shards are counted within half a second', () => {
     peers.clock.advance(ms)
     return peers.gauge('kv_shards_under_replicated')
   }
-  expect(after(500)).toEqual([0, 0])
+  expect(after(500)).toEqual([0])
   held.push(shard('leader', 'abc', false), shard('follower', 'ab', true))
-  expect(after(500)).toEqual([2, 2])
+  expect(after(500)).toEqual([2])
   peers.set('c', 'unreachable')
-  expect(after(0)).toEqual([4, 4])
+  expect(after(0)).toEqual([4])
   stop()
-  expect([peers.clock.pending, peers.listeners.size]).toEqual([0, 0])
+  expect([peers.clock.pending, peers.listeners.size]).toEqual([0])
 })

@@ -27,11 +27,9 @@ export class Peers {
     else this.#unreachable.add(peer)
     for (const listener of this.listeners) listener({ peer, state })
   }
-  /** A gauge under its name and its older name. */
+  /** The values of a gauge. */
   gauge(name: string): number[] {
-    const lines = this.metrics
-      .text()
-      .matchAll(new RegExp(`^${name}(?:_count)?\\{store="s"\\} (.*)$`, 'gm'))
+    const lines = this.metrics.text().matchAll(new RegExp(`^${name}\\{store="s"\\} (.*)$`, 'gm'))
     return [...lines].map((line) => Number(line[1]))
   }
 }
