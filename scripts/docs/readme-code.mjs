@@ -85,7 +85,7 @@ const commentScope = [
   "import { keyParts, openStore, textCodec, type Kv } from 'quorate'",
   "import { z } from 'zod'",
   "import { createBlobs } from '@quorate/blobs'",
-  "import { createCluster, defineStore, hostStore, type Cluster, type Reconfigurable } from '@quorate/cluster'",
+  "import { createCluster, defineStore, hostStore, type Cluster } from '@quorate/cluster'",
   "import { createKv, type HostedKv, type KvView } from '@quorate/kv'",
   "import { connectLog, createLog } from '@quorate/log'",
   "import { paxos } from '@quorate/paxos'",
@@ -94,7 +94,7 @@ const commentScope = [
   "import { createHost, replicate, type Host } from '@quorate/runtime'",
   "import { fsStorage } from '@quorate/storage-fs'",
   "import { webSocketDialer, webSockets } from '@quorate/transport-ws'",
-  'declare const host: Host, kv: HostedKv, cluster: Cluster & Reconfigurable, accounts: KvView<number, number>, secret: string',
+  'declare const host: Host, kv: HostedKv, cluster: Cluster, accounts: KvView<number, number>, secret: string',
   'declare const log: Awaited<ReturnType<typeof createLog>>, blobs: Awaited<ReturnType<typeof createBlobs>>',
   "declare const tx: Parameters<Parameters<Kv['atomically']>[0]>[0]",
 ].join('; ')

@@ -32,12 +32,12 @@ export function keepResultAliases({ converter }) {
  * @param {SomeType | undefined} type
  */
 export function unwrapped(type) {
-  const isWrapper = type?.type === 'reference' && ['NoInfer', 'IfCalled'].includes(type.name)
+  const isWrapper = type?.type === 'reference' && type.name === 'NoInfer'
   return isWrapper ? type.typeArguments?.at(-1) : type
 }
 
 /**
- * Fills `displayTypes`, and removes the type parameters of tagged functions, and the one for `IfCalled`.
+ * Fills `displayTypes`, and removes the type parameters of tagged functions.
  * @param {ProjectReflection} project
  */
 export function applyDisplayTypes(project) {
@@ -45,10 +45,8 @@ export function applyDisplayTypes(project) {
     const text = displayText(owner.comment)
     if (owner.isDeclaration() && owner.type && text) displayTypes.set(owner.type, { text, owner })
     if (!owner.isSignature()) continue
-    owner.typeParameters = (owner.typeParameters ?? []).filter(
-      ({ name }) => text === undefined && name !== 'Called',
-    )
     if (text === undefined) continue
+    owner.typeParameters = []
     const texts = partsOf(text)
     const types = [...(owner.parameters ?? []), owner].map(({ type }) => type)
     if (texts.length !== types.length)

@@ -6,7 +6,7 @@
 
 /** The types of the variables that the manual uses, as in `kv.put`. */
 const receivers = new Map([
-  ['kv', ['quorate/types/Kv', 'kv/types/HostedKv', 'kv/types/EmbeddedKv']],
+  ['kv', ['quorate/types/Kv', 'kv/types/HostedKv']],
   ['store.kv', ['quorate/types/Kv']],
   ['kv.admin', ['kv/types/KvAdmin']],
   ['tx', ['kv/types/KvTransaction']],

@@ -3,7 +3,7 @@ import type { Cluster } from '@quorate/cluster'
 import type { AbortOptions } from '@quorate/core'
 import { QuorateError, isId } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
-import type { BasicKv, EmbeddedKv, KvIdentity } from '@quorate/kv'
+import type { BasicKv, HostedKv, KvIdentity } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { BlobsSimulation } from './blocks/simulated-files.ts'
 
@@ -156,7 +156,7 @@ export function settingsOf(options: BlobsOptions): Settings {
     throw invalid('name', '1 to 32 of A-Z, a-z, 0-9, "_" and "-"')
   if (zone !== undefined && !isId(zone))
     throw invalid('zone', '1 to 64 of A-Z, a-z, 0-9, "_" and "-"')
-  const { cluster, identity, name: kvName } = kv as Partial<EmbeddedKv>
+  const { cluster, identity, name: kvName } = kv as Partial<HostedKv>
   return {
     ...settings,
     cluster: cluster?.host.id === host.id ? cluster : undefined,

@@ -1,7 +1,7 @@
 // Each run has a lock, so that another process takes over after a crash, and a record that it has completed.
 import { QuorateError, onAbort } from '@quorate/core'
 import type { AbortOptions, Unsubscribe } from '@quorate/core'
-import type { AdapterKv, Lock, LockOptions } from '@quorate/kv'
+import type { AdapterKv, KvView, Lock } from '@quorate/kv'
 import { areStopped, onDropped, tasksOf } from './tasks.ts'
 import type { NodeCron } from './tasks.ts'
 
@@ -38,10 +38,7 @@ const TTL_MIN_MS = 1_000
 const REMEMBERED_MS = 3_600_000
 
 /** The calls that a run coordinator uses. Every store and view has them. */
-export interface CoordinatorKv extends AdapterKv {
-  /** Acquires a distributed lock; see `KvView.lock`. */
-  lock(name: string, options?: LockOptions): Promise<Lock | undefined>
-}
+export type CoordinatorKv = AdapterKv & Pick<KvView, 'lock'>
 
 /** A job that this process runs. */
 interface Run {

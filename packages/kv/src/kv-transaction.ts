@@ -1,8 +1,16 @@
 // The public types of `atomically`, and the options of transactions over any keys.
 import type { CallOptions, Key, ShardId } from '@quorate/core'
-import type { BasicKv, Condition, KvEntry, KvValue, ScanOptions } from './kv.ts'
+import type { Condition, KvEntry, KvValue, ScanOptions } from './kv.ts'
 import type { WriteStep } from './kv-store.ts'
 import type { KvKey } from './tuple.ts'
+
+/** A store or a result of its method `at`. A transaction takes the prefix and the types of values from it. */
+export interface TransactionView<In, Out> {
+  /** Reads the entry of a key; see `KvView.get`. */
+  get(key: KvKey): Promise<KvEntry<Out> | undefined>
+  /** Sets the value of a key; see `KvView.put`. */
+  put(key: KvKey, value: In): Promise<unknown>
+}
 
 /**
  * Options of `atomically`.
@@ -99,7 +107,7 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
    */
   get(key: KvKey): Promise<Out | undefined>
   /** Reads the value of a key in a view; `undefined` if the key does not exist. */
-  get<I, O>(view: BasicKv<I, O>, key: KvKey): Promise<O | undefined>
+  get<I, O>(view: TransactionView<I, O>, key: KvKey): Promise<O | undefined>
   /**
    * Reads the value and version of a key.
    *
@@ -115,7 +123,7 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
    */
   getEntry(key: KvKey): Promise<KvEntry<Out> | undefined>
   /** Reads the entry of a key in a view; `undefined` if the key does not exist. */
-  getEntry<I, O>(view: BasicKv<I, O>, key: KvKey): Promise<KvEntry<O> | undefined>
+  getEntry<I, O>(view: TransactionView<I, O>, key: KvKey): Promise<KvEntry<O> | undefined>
   /**
    * Iterates over a key range, including the writes that the transaction made before the iteration.
    *
@@ -130,7 +138,10 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
    */
   scan(options?: TransactionScanOptions): AsyncIterable<KvEntry<Out>>
   /** Iterates over a range of a view. */
-  scan<I, O>(view: BasicKv<I, O>, options?: TransactionScanOptions): AsyncIterable<KvEntry<O>>
+  scan<I, O>(
+    view: TransactionView<I, O>,
+    options?: TransactionScanOptions,
+  ): AsyncIterable<KvEntry<O>>
   /**
    * Sets the value of a key when the transaction commits.
    *
@@ -142,7 +153,7 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
   put(key: KvKey, value: In, options?: TransactionPutOptions): void
   /** Sets the value of a key in a view when the transaction commits. */
   put<I, O>(
-    view: BasicKv<I, O>,
+    view: TransactionView<I, O>,
     key: KvKey,
     value: NoInfer<I>,
     options?: TransactionPutOptions,
@@ -157,7 +168,7 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
    */
   delete(key: KvKey): void
   /** Deletes a key in a view when the transaction commits. */
-  delete<I, O>(view: BasicKv<I, O>, key: KvKey): void
+  delete<I, O>(view: TransactionView<I, O>, key: KvKey): void
   /**
    * Adds to a counter when the transaction commits, without reading it.
    *
@@ -176,7 +187,7 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
    */
   increment(key: KvKey, by?: number): void
   /** Adds to a counter in a view when the transaction commits. */
-  increment<I, O>(view: BasicKv<I, O>, key: KvKey, by?: number): void
+  increment<I, O>(view: TransactionView<I, O>, key: KvKey, by?: number): void
   /**
    * Buffers any step, for a key that the transaction has not written and does not use again.
    *

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import type { Timer } from '@quorate/core'
 import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
 import type { RequestTurn } from '@quorate/core/internal'
-import type { AdapterKv, KvCaller } from '@quorate/kv'
+import type { KvCaller, KvView } from '@quorate/kv'
 import { ClientShares, TOO_MANY_CLIENTS } from './client-shares.ts'
 import { shownText, wrongCount } from './commands/arguments.ts'
 import { hasArity } from './commands/command.ts'
@@ -134,7 +134,7 @@ export class Client implements Session {
     socket.on('end', () => this.#pump())
   }
 
-  get kv(): AdapterKv {
+  get kv(): KvView {
     return this.server.users.storeOf(this.caller)
   }
 

@@ -17,7 +17,7 @@ import {
   temporaryListenError,
 } from '@quorate/core/internal'
 import { kvLimits, serviceAccess } from '@quorate/kv'
-import type { AdapterKv, Consistency, KvView } from '@quorate/kv'
+import type { Consistency, KvView } from '@quorate/kv'
 import { certificateGate, requiresCertificate } from './certificate-gate.ts'
 import { checkKey } from './certificate-key.ts'
 import { Client } from './client.ts'
@@ -207,7 +207,7 @@ const KEEP_ALIVE_MS = 300_000
  * console.log(`connect with: redis-cli -p ${server.port}`)
  * ```
  */
-export async function serveRedis(kv: AdapterKv, options: RedisOptions = {}): Promise<RedisServer> {
+export async function serveRedis(kv: KvView, options: RedisOptions = {}): Promise<RedisServer> {
   requirePart(
     'the store of serveRedis',
     kv,
@@ -216,7 +216,7 @@ export async function serveRedis(kv: AdapterKv, options: RedisOptions = {}): Pro
   )
   rejectUnknownOptions(options, OPTIONS, 'serveRedis')
   checkOptions(options)
-  const server = new Listening(kv as KvView, options)
+  const server = new Listening(kv, options)
   await server.start()
   return server
 }

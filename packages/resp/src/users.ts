@@ -1,7 +1,7 @@
 // The users of a store among Redis clients: `AUTH` signs them in, and each command needs the rights for its keys. A
 // store that this process only has a client of checks them itself.
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { AdapterKv, EmbeddedKv, KvAccess, KvCaller, KvNeed, KvRight } from '@quorate/kv'
+import type { HostedKv, KvAccess, KvCaller, KvNeed, KvRight, KvView } from '@quorate/kv'
 import { keyNeed, prefixNeed } from '@quorate/kv'
 import { keysOf } from './commands/command.ts'
 import type { CommandShape, DataCommand } from './commands/command.ts'
@@ -27,12 +27,12 @@ type Checked = CommandShape & Partial<Pick<DataCommand, 'writes' | 'isBlind'>>
 
 /** The users of the store of a server. */
 export class Users {
-  readonly #kv: AdapterKv & Partial<Pick<EmbeddedKv, 'access' | 'forCaller'>>
+  readonly #kv: KvView & Partial<Pick<HostedKv, 'access' | 'forCaller'>>
   readonly #signIn: RedisSignIn | undefined
   readonly #forget: (() => void) | undefined
   #unchecked = new AbortController()
 
-  constructor(kv: AdapterKv, signIn: RedisSignIn | undefined) {
+  constructor(kv: KvView, signIn: RedisSignIn | undefined) {
     this.#kv = kv
     this.#signIn = signIn
     this.#forget = this.#access?.onChange(() => {
@@ -80,7 +80,7 @@ export class Users {
   }
 
   /** The store with the rights of a user. */
-  storeOf(caller: KvCaller | undefined): AdapterKv {
+  storeOf(caller: KvCaller | undefined): KvView {
     return this.areNeeded && this.#kv.forCaller !== undefined
       ? this.#kv.forCaller(caller)
       : this.#kv

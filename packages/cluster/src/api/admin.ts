@@ -226,27 +226,3 @@ export interface SetAdmin {
 
 /** The commands of `cluster.admin`. */
 export interface ClusterAdmin extends HostAdmin, SetAdmin {}
-
-/**
- * A cluster, store or client with all admin commands, such as `reshard`. Every one that this library returns has them.
- *
- * Types such as `Cluster` and `KvClient` leave the newer commands optional, for other implementations. To require them in a
- * parameter, write `Cluster & Reconfigurable`.
- */
-export interface Reconfigurable {
-  /** The commands that other implementations may lack. */
-  readonly admin: Required<
-    Pick<ClusterAdmin, 'reshard' | 'setConsensus' | 'verify' | 'forget' | 'abandonRestore'>
-  >
-}
-
-/**
- * Adds `Extra` to the result of a call, but not to what a mock of the function must return.
- *
- * `Called` is a type parameter of the function, with the default `true`. The compiler makes it `unknown` for `ReturnType`, and
- * `any` to compare an overloaded function with a mock. So the function needs a second overload, with the same type parameter:
- * otherwise the parameters of a mock get no types.
- *
- * @internal
- */
-export type IfCalled<Called, Extra> = unknown extends Called ? unknown : Extra

@@ -2,7 +2,7 @@
 // the last finished period from running it again.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import { checkInteger, sleep } from '@quorate/core/internal'
-import type { BasicKv } from '../kv.ts'
+import type { BasicKv } from '../kv-view.ts'
 import { mayPass } from './failures.ts'
 import type { KeptKey, KeptKeyContext } from './kept-key.ts'
 

@@ -12,8 +12,7 @@ import { checkInteger, checkOptionNames, warnOfWildcard } from '@quorate/core/in
 import type { OptionNames } from '@quorate/core/internal'
 import type { KvCaller } from '../access/access.ts'
 import { storeOf } from '../create-kv.ts'
-import type { EmbeddedKv } from '../create-kv.ts'
-import type { BasicKv } from '../kv.ts'
+import type { HostedKv } from '../create-kv.ts'
 import type { Store } from '../replica/store.ts'
 import { KvSession } from './kv-session.ts'
 import type { KvCall } from './kv-session.ts'
@@ -33,7 +32,7 @@ const SIGN_IN_TTL_MS = 43_200_000
 /** Options of {@link serveKv}. */
 export interface ServeKvOptions {
   /** The store to serve, from {@link createKv}. */
-  readonly kv: BasicKv & Pick<EmbeddedKv, 'name' | 'host'>
+  readonly kv: HostedKv
   /** Listener for client connections. The server starts and closes the listener. */
   readonly listener: ClientListener
   /**

@@ -1,11 +1,6 @@
 // The part of `connect` and `connectStore` that Node and browsers share: addresses and credentials.
 import { connectStore } from '@quorate/cluster'
-import type {
-  Reconfigurable,
-  RemoteStore,
-  RemoteStoreOptions,
-  StoreDefinition,
-} from '@quorate/cluster'
+import type { RemoteStore, RemoteStoreOptions, StoreDefinition } from '@quorate/cluster'
 import { withHeaderFallback } from '@quorate/cluster/internal'
 import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
@@ -92,7 +87,7 @@ export async function connectKeysWith(
   given: Addresses,
   options: ConnectStoreOptions,
   dialerOf: DialerOf,
-): Promise<KvClient & Reconfigurable> {
+): Promise<KvClient> {
   checkOptionNames('connect', options, { ...OPTIONS, strictHelpers: true })
   const parts = prepare('connect', given, options, dialerOf)
   const dialer = withProxyPath(parts.dialer, parts.addresses, '/client')

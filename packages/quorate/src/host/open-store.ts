@@ -1,8 +1,6 @@
 // A store in one call: checks the options, starts the host, and returns the application's handle of it.
-import type { IfCalled } from '@quorate/cluster'
 import { abortError } from '@quorate/core'
 import { warnOfWildcard } from '@quorate/core/internal'
-import type { ReconfigurableKv } from '@quorate/kv'
 import { loadClients } from '../client/connect.ts'
 import { copyOptions, onDemand } from '../process/on-demand.ts'
 import { checkStoreOptions } from './checks.ts'
@@ -47,15 +45,11 @@ import type { OpenOptions, OpenedStore, ServingStore } from './store-handle.ts'
  * @throws `NOT_SUPPORTED` under fake timers that do not advance.
  * @throws The other errors of `createHost`, `createKv` and `serveKv`.
  */
-export function openStore<const Blobs = undefined, const Topics = undefined, Called = true>(
+export function openStore<const Blobs = undefined, const Topics = undefined>(
   options: OpenOptions<Blobs, Topics>,
-): Promise<
-  OpenedStore<Blobs, Topics> & ServingStore & IfCalled<Called, { readonly kv: ReconfigurableKv }>
->
+): Promise<OpenedStore<Blobs, Topics> & ServingStore>
 /** Opens a store whose options are known only at run time. */
-export function openStore<Called = true>(
-  options: StoreOptions,
-): Promise<ServingStore & IfCalled<Called, { readonly kv: ReconfigurableKv }>>
+export function openStore(options: StoreOptions): Promise<ServingStore>
 export async function openStore(given: StoreOptions): Promise<ServingStore> {
   const options = copyOptions(given)
   checkStoreOptions(options)

@@ -1,7 +1,7 @@
 // What a host starts with: the options of `openStore`, and what only the command sets.
 import type { Server } from 'node:net'
 import type { ConsensusFactory, HostStorage } from '@quorate/core'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import type { JoinAnswer, JoinRequest } from '../membership/host-directory.ts'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../membership/host-table.ts'
 import type { Recorder } from '../server/console/recorder.ts'
@@ -58,7 +58,7 @@ export interface StartOptions extends StoreOptions {
   readonly clientPath?: string | undefined
   /** Gives the demo control of the HTTP server. */
   readonly beforeListening?:
-    | ((kv: EmbeddedKv, http: Server & { readonly recorder: Recorder }) => void)
+    | ((kv: HostedKv, http: Server & { readonly recorder: Recorder }) => void)
     | undefined
   /** The ports to record, so that a host that chose free ones gets them again. `peerPort` is bound in place of the port in `peers`. */
   readonly ports?: Pick<HostFile, 'peerPort' | 'clientPort'> | undefined

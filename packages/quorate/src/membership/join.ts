@@ -2,7 +2,7 @@
 // receives the options of the cluster and the addresses of all others.
 import { isQuorateError, QuorateError } from '@quorate/core'
 import { shownAddress, sleep } from '@quorate/core/internal'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { askHost, askInTurn } from './ask-host.ts'
 import type { HostCredentials } from './ask-host.ts'
@@ -75,7 +75,7 @@ export async function askToJoin(
 
 /** Lets a host get replicas, unless it may already; waits for hosts that are starting too. */
 export async function joinPlacement(
-  kv: Pick<EmbeddedKv, 'admin'>,
+  kv: Pick<HostedKv, 'admin'>,
   { id, clock }: Pick<Host, 'id' | 'clock'>,
   timeoutMs: number,
   signal?: AbortSignal,

@@ -1,5 +1,5 @@
 // Whether a starting host adds itself to the shard map.
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { joinPlacement } from '../../src/membership/join.ts'
@@ -12,7 +12,7 @@ test.each([
   const admin = {
     placement: async () => ({ hosts: { a: 'active' } }),
     join: async (id: string) => void joined.push(id),
-  } as unknown as EmbeddedKv['admin']
+  } as unknown as HostedKv['admin']
   const host = { id: 'c', clock: new ManualClock() }
   await joinPlacement({ admin }, host, Infinity, undefined, () => mayJoin)
   expect(joined).toEqual(expected)

@@ -1,6 +1,6 @@
 // What a command can see and change of the connection that it came on, and of the server.
 import type { Clock, Random } from '@quorate/core'
-import type { AdapterKv, KvCaller } from '@quorate/kv'
+import type { KvCaller, KvView } from '@quorate/kv'
 import type { Arguments } from '../protocol/requests.ts'
 import type { Reply, Version } from '../protocol/replies.ts'
 import type { Endpoint, RedisHosts } from '../store/hosts.ts'
@@ -67,7 +67,7 @@ export interface Session {
   /** The user for the name and password of the command that is being done. */
   readonly named: KvCaller | undefined
   /** The store, with the rights of the user. */
-  readonly kv: AdapterKv
+  readonly kv: KvView
   readonly pipeline: Pipeline
   /** Whether its last `SELECT` was refused. Some clients continue, and would overwrite the keys of database 0. */
   hasWrongDatabase: boolean

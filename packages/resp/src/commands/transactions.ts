@@ -95,7 +95,7 @@ async function watch(session: Session, args: Arguments): Promise<Reply> {
   const entries = await kv.getMany(own, options)
   const absent = own.filter((_, at) => entries[at] === undefined)
   const wasWritten =
-    absent.length > 0 ? await lanes.context.kv.trackWrites?.(absent, options) : undefined
+    absent.length > 0 ? await lanes.context.kv.trackWrites(absent, options) : undefined
   const watched = new Map(session.watched as Watched | undefined)
   for (const [at, key] of own.entries()) {
     // The first look counts where a key is watched again.

@@ -80,7 +80,7 @@ export class Batch {
       .flatMap(({ keys }) => (keys.length > 1 ? keys : []))
       .filter((key) => view.versionOf(key) === 0)
     const wasWritten =
-      absent.length > 0 ? await this.#context.kv.trackWrites?.(absent, this.#options()) : undefined
+      absent.length > 0 ? await this.#context.kv.trackWrites(absent, this.#options()) : undefined
     const changed = await this.#changedKeys(spread, view)
     if (await wasWritten?.(this.#options())) for (const key of absent) changed.add(keyName(key))
     const isStable = ({ calls, watched }: Unit): boolean =>
@@ -225,7 +225,7 @@ export class Batch {
       scan: (prefix) => (tx ?? kv).scan({ prefix }),
       expiryOf: async (key, version) => {
         try {
-          return await kv.storedExpiry?.(key, version, this.#options())
+          return await kv.storedExpiry(key, version, this.#options())
         } catch (error) {
           if (isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'UNAUTHORIZED'))
             return undefined

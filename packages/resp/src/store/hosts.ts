@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
 import { isLoopback } from '@quorate/core/internal'
-import type { AdapterKv, EmbeddedKv } from '@quorate/kv'
+import type { HostedKv, KvView } from '@quorate/kv'
 import { hasSlotShards, slotsByShare, slotsOfLeaders } from './slot-ranges.ts'
 import type { SlotRange } from './slot-ranges.ts'
 
@@ -33,10 +33,10 @@ function nodeId({ host, port }: Endpoint): string {
 
 /** The hosts of a store that serve Redis clients. */
 export class RedisHosts {
-  readonly #kv: AdapterKv & Partial<Pick<EmbeddedKv, 'announce' | 'host' | 'shardOf'>>
+  readonly #kv: KvView & Partial<Pick<HostedKv, 'announce' | 'host' | 'shardOf'>>
   #announced: Endpoint | undefined
 
-  constructor(kv: AdapterKv) {
+  constructor(kv: KvView) {
     this.#kv = kv
   }
 

@@ -1,11 +1,11 @@
 // Recognises the store's own records, which Redis clients neither list nor flush: locks, elections and blob metadata.
 import type { CallOptions } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
-import type { AdapterKv } from '@quorate/kv'
+import type { KvView } from '@quorate/kv'
 import { keyName } from './view.ts'
 
 /** Makes a test for the keys of one scan, in their order. `kv` must be able to read every key. */
-export function ownRecords(kv: AdapterKv, options: CallOptions): (key: Buffer) => Promise<boolean> {
+export function ownRecords(kv: KvView, options: CallOptions): (key: Buffer) => Promise<boolean> {
   let last = { marker: '', exists: false }
   return async (key) => {
     const name = keyName(key)

@@ -1,7 +1,7 @@
 // The units in which commands reach the store: a call, an atomic unit of calls, and a run of units in order.
 import type { CallOptions, Clock, FairPool, Logger } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
-import type { Consistency, EmbeddedKv, KvView, ServiceAccess } from '@quorate/kv'
+import type { Consistency, HostedKv, KvView, ServiceAccess } from '@quorate/kv'
 import type { DataCommand } from '../commands/command.ts'
 import type { Failure, Reply, noList } from '../protocol/replies.ts'
 import type { Arguments } from '../protocol/requests.ts'
@@ -55,7 +55,7 @@ export type Run = readonly Unit[]
 
 /** What running commands needs. */
 export interface WorkContext {
-  readonly kv: KvView & Partial<Pick<EmbeddedKv, 'shardOf'>>
+  readonly kv: KvView & Partial<Pick<HostedKv, 'shardOf'>>
   /** Present if the store runs in this process. */
   readonly hosted: ServiceAccess | undefined
   readonly responses: FairPool

@@ -12,7 +12,7 @@ import type { Cluster, HostClientOf } from '@quorate/cluster'
 import { closeAll } from '@quorate/core/internal'
 import type { CallOptions, Logger, NodeId } from '@quorate/core'
 import { createKv } from '@quorate/kv'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost, prometheusMetrics, replicate } from '@quorate/runtime'
@@ -74,7 +74,7 @@ export interface StartedHost {
   /** `undefined` under `replicate`. */
   readonly cluster?: Cluster | undefined
   /** `undefined` under `createCluster` and `replicate`. */
-  readonly kv?: EmbeddedKv
+  readonly kv?: HostedKv
   /** Only under `serve` and `openStore`. */
   readonly store?: ServingStore
   set(key: string, options: CallOptions): Promise<unknown>

@@ -5,6 +5,7 @@ import { InvalidArgumentError, Option } from 'commander'
 import type { ClientDialer } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import { nearestName } from '@quorate/core/internal'
+import type { KvClient } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { clientAddresses, DEFAULT_DATA } from './cluster-file.ts'
 import { isTurnedAway } from '../../client/plain-path.ts'
@@ -17,7 +18,7 @@ import type { SignInOptions } from './authorization.ts'
 import { authorizationOf, preferCredentialFlags } from './authorization.ts'
 import { notOnComposedStore } from './composed-store.ts'
 import { isComposed, reach } from './reach.ts'
-import type { KeysClient, Reached } from './reach.ts'
+import type { Reached } from './reach.ts'
 
 /** Options of commands that connect to a cluster. */
 export interface ClientOptions extends OutputOptions, CertificateFiles, SignInOptions {
@@ -101,7 +102,7 @@ const shownTo = new WeakMap<ClientOptions, Promise<HostCredentials>>()
 /** Runs a job with a client of the key-value store, which is closed afterwards. */
 export function withConnection<T>(
   options: ClientOptions,
-  job: (client: KeysClient) => Promise<T>,
+  job: (client: KvClient) => Promise<T>,
 ): Promise<T> {
   return withCluster(options, (_, keys) =>
     keys === undefined ? Promise.reject(notOnComposedStore(options.command)) : job(keys),
@@ -111,7 +112,7 @@ export function withConnection<T>(
 /** Like {@link withConnection}, but also for a composed store. `keys` is the same client, unless the store is composed. */
 export async function withCluster<T>(
   options: ClientOptions,
-  job: (client: OperatorClient, keys: KeysClient | undefined) => Promise<T>,
+  job: (client: OperatorClient, keys: KvClient | undefined) => Promise<T>,
 ): Promise<T> {
   const { client, hasKeys } = await connected(options, (addresses, dialer) =>
     reach(addresses, dialer, options.timeout),

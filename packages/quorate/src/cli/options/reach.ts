@@ -1,6 +1,5 @@
 // Finds out what a command has connected to: a key-value store, or a cluster of `createCluster` behind `serveStores`.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Reconfigurable } from '@quorate/cluster'
 import type { RemoteCluster } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
@@ -14,12 +13,9 @@ import { withProxyPath } from '../../client/proxy-path.ts'
 const GRACE_MS = 1_000
 const PATH_HINT = `if that is a listener of serveStores, give it the path '${STORES_PATH}'`
 
-/** The client of a key-value store. */
-export type KeysClient = KvClient & Reconfigurable
-
 /** The client of one of the two kinds of stores. */
 export type Reached =
-  | { readonly hasKeys: true; readonly client: KeysClient }
+  | { readonly hasKeys: true; readonly client: KvClient }
   | { readonly hasKeys: false; readonly client: RemoteCluster }
 
 /**
@@ -48,7 +44,7 @@ export async function reach(
       },
     )
   }
-  const connectKeys = async (): Promise<KeysClient> => {
+  const connectKeys = async (): Promise<KvClient> => {
     if (areStoreAddresses(addresses)) {
       tryComposed()
       await sleep(GRACE_MS, undefined, { signal })

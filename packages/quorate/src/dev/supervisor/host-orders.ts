@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import { createReadStream } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { QuorateError, systemClock } from '@quorate/core'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import type { Recorder } from '../../server/console/recorder.ts'
 import type { History } from '../../server/console/view.ts'
 import { untilReady } from '../../server/monitor/readiness.ts'
@@ -29,7 +29,7 @@ export interface OrderReply {
 
 /** Executes the orders of the parent process. */
 export function serveOrders(
-  kv: EmbeddedKv,
+  kv: HostedKv,
   recorder: Recorder,
   setGate: (isOpen: boolean) => void,
 ): void {

@@ -3,7 +3,7 @@ import { groupPeers } from '@quorate/cluster/internal'
 import { randomUUID } from 'node:crypto'
 import type { Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import { entryAsJson, found } from '../../json/scanned.ts'
@@ -30,7 +30,7 @@ const SETTLE_MS = 4_000
 
 interface ConsoleContext extends Pick<ClusterView, 'consensus' | 'storage'> {
   readonly host: Host
-  readonly kv: EmbeddedKv
+  readonly kv: HostedKv
   readonly topics: Log | undefined
   readonly activity: Activity
   /** The option of this host, if it was given. */
@@ -100,7 +100,7 @@ export function openConsole(
   }
 }
 
-function membersOf(host: Host, kv: EmbeddedKv): readonly Member[] {
+function membersOf(host: Host, kv: HostedKv): readonly Member[] {
   const all =
     kv.cluster?.view().hosts ??
     [host.id, ...groupPeers(host)].map((id) => ({ id, state: 'active' }))

@@ -14,7 +14,7 @@ import type { ProbedHost } from '@quorate/cluster/internal'
 import { METRICS_TYPE, Probes, callBudgetOf } from '@quorate/cluster/internal'
 import { QuorateError, defined, silentLogger, systemClock } from '@quorate/core'
 import { fairPool, requestBudget } from '@quorate/core/internal'
-import type { EmbeddedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
+import type { HostedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
 import type { Api } from './api.ts'
@@ -64,7 +64,7 @@ const WATCHES_MAX = 1_000
 
 /** What the HTTP side shows. */
 export interface HttpContext {
-  readonly kv: EmbeddedKv
+  readonly kv: HostedKv
   readonly blobs?: HostedBlobs | undefined
   /** The custom stores, by name. */
   readonly stores?: Call['stores'] | undefined

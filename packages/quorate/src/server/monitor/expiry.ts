@@ -3,7 +3,7 @@
 import type { Obstacle } from '@quorate/cluster/internal'
 import { warningStart } from '@quorate/cluster/internal'
 import type { Closeable, Metrics } from '@quorate/core'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { shownName } from '../../tls/chain.ts'
@@ -34,7 +34,7 @@ export interface CertificateWatch extends Pick<Closeable, 'close'> {
 /** Warns daily before the expiry. Afterwards the host is not ready, and logs an error every hour. */
 export function watchCertificates(
   { clock, logger }: Pick<Host, 'clock' | 'logger'>,
-  kv: EmbeddedKv,
+  kv: HostedKv,
   first: Certificates,
 ): CertificateWatch {
   let deadlines: readonly Deadline[] = []

@@ -10,25 +10,25 @@ import {
   rejectUnknownOptions,
   sleep,
 } from '@quorate/core/internal'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { withPeerFaults } from '@quorate/runtime/internal'
 
 const POLL_MS = 50
 const REASONS_SHOWN = 3
 
 /** What the cluster layer knows of a host's store. */
-export function operatedOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): OperatedStore {
+export function operatedOf({ cluster }: Pick<HostedKv, 'cluster'>): OperatedStore {
   return defined(operatedStoreOf(cluster), 'a started store is managed')
 }
 
 /** The rule of a host's store. */
-export function readinessOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): ReadinessRule {
+export function readinessOf({ cluster }: Pick<HostedKv, 'cluster'>): ReadinessRule {
   return defined(readinessRuleOf(cluster), 'a started store is managed')
 }
 
 /** Waits for the strict check; see `RunningStore.ready`. */
 export async function untilReady(
-  kv: EmbeddedKv,
+  kv: HostedKv,
   clock: Clock,
   options: CallOptions = {},
 ): Promise<void> {

@@ -1,7 +1,7 @@
 // Makes sure that a host which knows of no users has heard that from a majority.
 import type { Clock } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
-import type { EmbeddedKv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 
 /** How long a majority's word that there are no users is valid, as for rights, and when it is asked again. */
 const NO_USERS_VALID_MS = 30_000
@@ -9,8 +9,8 @@ const ASK_AGAIN_MS = 5_000
 const ASK_TIMEOUT_MS = 2_000
 
 export interface UsersContext {
-  readonly kv: Pick<EmbeddedKv, 'access'> & {
-    readonly admin: Pick<EmbeddedKv['admin'], 'placement' | 'users'>
+  readonly kv: Pick<HostedKv, 'access'> & {
+    readonly admin: Pick<HostedKv['admin'], 'placement' | 'users'>
   }
   readonly clock: Pick<Clock, 'now'>
 }
