@@ -45,7 +45,7 @@ export class HostGuard {
   constructor(context: HostGuardContext) {
     this.#context = context
     this.#cleanup = [
-      // It can come back with another release or an empty disk, also on a connection that replaces its last one.
+      // It can come back with an empty disk, also on a connection that replaces its last one.
       context.host.on('peer', ({ peer }) => {
         this.#known.delete(peer)
         this.#awaited.delete(peer)
@@ -87,7 +87,7 @@ export class HostGuard {
     let { version } = this.#context.access
     this.#awaited.add(from)
     let reply = await this.#askSeen(from, version)
-    if (!reply.ok && reply.error.code !== 'MALFORMED' && version > 0) {
+    if (!reply.ok && version > 0) {
       // Without a majority of the map it cannot get the users. It is enough that it checks its clients: it refuses
       // them while no majority confirms their rights.
       version = 0
@@ -96,13 +96,8 @@ export class HostGuard {
     const isCurrent = this.#awaited.delete(from)
     const isDoubted = this.#doubted.delete(from)
     if (!reply.ok) {
-      const isOlder = reply.error.code === 'MALFORMED'
-      const message = isOlder
-        ? `host ${from} runs an earlier release, which does not check the rights of users: upgrade it`
-        : `host ${from} has not confirmed yet that it checks the rights of users`
-      return new QuorateError(isOlder ? 'UNAUTHORIZED' : 'UNAVAILABLE', message, {
-        details: { reason: 'unchecked-host' },
-      })
+      const message = `host ${from} has not confirmed yet that it checks the rights of users`
+      return new QuorateError('UNAVAILABLE', message, { details: { reason: 'unchecked-host' } })
     }
     if (!isCurrent) return new QuorateError('UNAVAILABLE', `host ${from} has to be asked again`)
     const { wasOn } = JSON.parse(decodeUtf8(reply.body)) as UsersSeen

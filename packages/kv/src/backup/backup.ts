@@ -91,24 +91,16 @@ export async function* backUp(
   commandBytesMax: number,
 ): AsyncGenerator<Uint8Array> {
   const job = new BackupJob(options)
-  const found = await clusterSections(router, commandBytesMax, job.call)
-  // Hosts of 0.1.0 or earlier cannot export users or services, so such a host normally limits the
-  // backup to keys. Once the map has kinds, it holds neither their data nor the users.
-  const cluster =
-    found && (found.outdated.length === 0 || found.kinds.length > 0) ? found : undefined
-  if (cluster === undefined) {
-    job.warnPartial(
-      'the backup has no users, topics or blob contents: a host ran an earlier release',
-    )
-  } else if (!cluster.isManaged && cluster.unreachable.length > 0) {
+  const cluster = await clusterSections(router, commandBytesMax, job.call)
+  if (!cluster.isManaged && cluster.unreachable.length > 0) {
     job.warnPartial(
       `the backup lacks any service that ran only on the unreachable hosts ${cluster.unreachable.join(', ')}`,
     )
   }
-  checkOmittedGroups(job, found?.omittedGroups ?? [])
+  checkOmittedGroups(job, cluster.omittedGroups ?? [])
   const sections = [
-    ...(cluster?.hasUsers === true ? [usersSection(router, job, commandBytesMax)] : []),
-    ...(cluster?.sections ?? []),
+    ...(cluster.hasUsers ? [usersSection(router, job, commandBytesMax)] : []),
+    ...cluster.sections,
   ]
   const keys = new KeysCut(router, job.call)
   const write = (writer: BackupWriter, cut: Cut): AsyncIterable<Uint8Array> =>
@@ -119,11 +111,11 @@ export async function* backUp(
       job,
     )
   const plan = {
-    origin: { ...origin, clusterIds: found?.clusterIds, shards: router.routes.serving.length },
+    origin: { ...origin, clusterIds: cluster.clusterIds, shards: router.routes.serving.length },
     sections,
-    required: uncoveredKinds(cluster?.kinds ?? [], sections),
+    required: uncoveredKinds(cluster.kinds, sections),
     keys: Object.assign(keys, { write }),
-    restores: found && askRestores(router),
+    restores: askRestores(router),
     record: () => askHosts(router, { op: 'backup-end' }, job.call),
   }
   yield* writeBackup(plan, job)

@@ -50,20 +50,13 @@ export function askRestores(router: Router): AskRestores {
   }
 }
 
-/** Asks all hosts for their sections. Resolves with `undefined` for a release before 0.2.0 or another database. */
+/** Asks all hosts for their sections. Throws `NOT_SUPPORTED` on another database, such as etcd. */
 export async function clusterSections(
   router: Router,
   commandBytesMax: number,
   options: CallOptions,
-): Promise<ClusterSections | undefined> {
-  let inventory: Inventory
-  try {
-    inventory = await readInventory(router, options)
-  } catch (error) {
-    if (isQuorateError(error, 'MALFORMED') || isQuorateError(error, 'NOT_SUPPORTED'))
-      return undefined
-    throw error
-  }
+): Promise<ClusterSections> {
+  const inventory = await readInventory(router, options)
   const sections = inventory.sections.map((section): BackupSection => {
     const on = (host: NodeId): RemoteSection =>
       remoteSection(

@@ -10,14 +10,14 @@ import { retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { rangeHolds } from './captures.ts'
-import type { CaptureRequest, HeldState } from '../protocol/capture.ts'
+import type { CaptureRequest, CapturedState } from '../protocol/capture.ts'
 import { ShardNotServing, askHashShard, hasKeys, untilKeysAreServed } from './replaced-shards.ts'
 
 /** No key is in it. */
 const EMPTY: RangeJson = { start: '', end: '00' }
 
 /** A state that a host holds. */
-export interface HeldShard extends HeldState {
+export interface HeldShard extends CapturedState {
   readonly shard: ShardId
   readonly range: RangeJson
 }
@@ -191,11 +191,11 @@ async function isUndisturbed(
 /** Whether the state `a` is still current at `b`. In another epoch, keys of a range may have been written elsewhere. */
 function isAlike(
   router: Router,
-  a: HeldState,
-  b: Pick<HeldState, 'steps' | 'epoch'> & { readonly written?: number | undefined },
+  a: CapturedState,
+  b: Pick<CapturedState, 'steps' | 'epoch'> & { readonly written: number },
 ): boolean {
-  if ((b.written ?? 0) > a.revision) return false
-  return (a.steps ?? 0) === (b.steps ?? 0) && (!router.ranged || a.epoch === b.epoch)
+  if (b.written > a.revision) return false
+  return a.steps === b.steps && (!router.ranged || a.epoch === b.epoch)
 }
 
 async function hold(
@@ -217,10 +217,10 @@ async function hold(
     const asked = router.ranged
       ? router.admin(route, payload, { ...left, stays }, what)
       : askHashShard(router, shard, payload, left, what)
-    const held = JSON.parse(decodeUtf8(await asked)) as HeldState
-    const { range, epoch: own = Number.POSITIVE_INFINITY } = held
+    const held = JSON.parse(decodeUtf8(await asked)) as CapturedState
+    const { range, epoch: own } = held
     if (range === undefined && !router.ranged) {
-      if (pause.cut !== undefined) resume(router, shard, pause.cut)
+      resume(router, shard, pause.cut)
       throw new ShardNotServing(shard)
     }
     if (range === undefined || !rangeHolds(range, wanted.start)) {

@@ -21,8 +21,6 @@ import type { KvKey } from '../tuple.ts'
 
 const BATCH_BYTES = 524_288
 const END_TIMEOUT_MS = 2_000
-const CANNOT_RAISE =
-  'cannot raise versions while a host is unreachable or runs an earlier release; nothing was restored: start or upgrade all hosts, or skip "versions" (--skip)'
 
 /** Writes a backup into a cluster. */
 export async function restoreInto(
@@ -32,7 +30,12 @@ export async function restoreInto(
 ): Promise<BackupProgress> {
   const { router, commandBytesMax } = context
   const job = new BackupJob(options)
-  const cluster = await clusterSections(router, commandBytesMax, job.call)
+  const cluster = await clusterSections(router, commandBytesMax, job.call).catch(
+    (error: unknown) => {
+      if (!isQuorateError(error, 'NOT_SUPPORTED')) throw error
+      return undefined
+    },
+  )
   // Another database, such as etcd, cannot be closed.
   if (cluster !== undefined) {
     const ask = askRestores(router)
@@ -83,12 +86,10 @@ export async function restoreInto(
 
 /** Throws if the state of a host would refuse a later step. */
 function checkHosts(
-  { hasUsers, outdated, unreachable }: ClusterSections,
+  { hasUsers, unreachable }: ClusterSections,
   contents: BackupContents,
   job: BackupJob,
 ): void {
-  if (job.includes('versions') && outdated.length > 0)
-    throw new QuorateError('NOT_SUPPORTED', CANNOT_RAISE)
   if (
     hasUsers ||
     !contents.sections.has('users') ||
@@ -111,15 +112,11 @@ async function continueVersions(
       if (!isQuorateError(error, 'UNAUTHORIZED')) throw error
       return fenceShards(router, { op: 'raise-revision-once', above }, job.call)
     })
-  } catch (cause) {
-    if (!isQuorateError(cause)) throw cause
-    if (cause.code === 'NOT_SUPPORTED' && !hasHosts) {
-      return job.warn(
-        'versions were not raised, because the target does not support it: discard saved versions, fencing tokens and watch tokens',
-      )
-    }
-    if (cause.code !== 'NOT_SUPPORTED' && cause.code !== 'MALFORMED') throw cause
-    throw new QuorateError('NOT_SUPPORTED', CANNOT_RAISE, { cause })
+  } catch (error) {
+    if (hasHosts || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
+    job.warn(
+      'versions were not raised, because the target does not support it: discard saved versions, fencing tokens and watch tokens',
+    )
   }
 }
 

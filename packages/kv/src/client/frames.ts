@@ -15,8 +15,8 @@ const MAGIC = 0x43564b51 // "QKVC"
 const PROTOCOL_VERSION = 1
 
 /**
- * The id of a request that follows the hello in its frame, and says that the client can follow a reshard. Hosts up to
- * 0.5.0 would refuse any change of the hello itself. They respond to this request, and the client ignores the response.
+ * The id of a request that follows the hello in its frame, and says that the client can follow a reshard. A host of
+ * 0.8.0 refuses a client without it once the store is resharded. The request needs no response.
  */
 export const FOLLOWS_RESHARDS: number = Number.MAX_SAFE_INTEGER - 2
 

@@ -52,11 +52,7 @@ export async function compareReplicas(
       payload: encodeAdmin(request),
     })
     if (reply.ok) return { host, digest: JSON.parse(decodeUtf8(reply.body)) as string }
-    const { code, message } = reply.error
-    return {
-      host,
-      error: code === 'MALFORMED' ? 'the host runs an older release: upgrade it first' : message,
-    }
+    return { host, error: reply.error.message }
   }
   const marked = await Promise.all(hosts.map((host) => ask(host, { op: 'mark', shard })))
   const revision = await tick(served, timeoutMs)

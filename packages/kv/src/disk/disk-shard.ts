@@ -35,7 +35,7 @@ import type { CapturedBlocks, RestoredState } from '../machine/snapshot.ts'
 import type { Stored } from '../machine/stored.ts'
 import { DiskKeys, readCounters } from './disk-keys.ts'
 import type { EntryCache } from './entry-cache.ts'
-import { readPagedState } from '../compat/page-format.ts'
+import { readPagedState } from '../stored-formats/page-format.ts'
 
 /**
  * The state is committed after this many commands or bytes of them, which bounds what a restart replays, and after as
@@ -58,7 +58,7 @@ export class DiskShard extends Machine {
   #index: LogIndex = 0
   #commandsSince = 0
   #bytesSince = 0
-  /** Whether the stored root still points to the pages of 0.1.0 that the state was copied from. */
+  /** Whether the stored root still points to the B+tree pages that the state was copied from. */
   #isMigrating = false
   #snapshot: CapturedBlocks | undefined
   /** Whether the state is exactly that of `#index`: no apply or restore has begun since the last complete apply. */
@@ -355,7 +355,7 @@ export class DiskShard extends Machine {
     this.#switchTo({ ...rest, history: keys.history.load(root) })
   }
 
-  /** Copies the pages of release 0.1.0 into a generation. They stay the state that survives a crash until a commit. */
+  /** Copies a state in the page format into a generation. The pages stay the state that survives a crash until a commit. */
   async #migrate(root: ByteReader): Promise<void> {
     const paged = readPagedState(this.#records, root)
     const rest = await decodeRest(paged.rest)

@@ -8,7 +8,7 @@ import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { DiskShard } from './disk-shard.ts'
 import { EntryCache } from './entry-cache.ts'
-import { checkMigrationSpace } from '../compat/page-format.ts'
+import { checkMigrationSpace } from '../stored-formats/page-format.ts'
 
 const CACHE_BYTES = 134_217_728
 

@@ -5,7 +5,7 @@ import { compareIds, crc32c, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Partitioner } from '@quorate/core'
 import { hashRing, redisSlotHash } from '@quorate/ring'
 import type { ShardTable } from '@quorate/ring'
-import { earlierTable } from '../compat/earlier-table.ts'
+import { earlierTable } from '../stored-formats/earlier-table.ts'
 import type { Store } from '../replica/store.ts'
 import { hostsOf, shardsOf } from '../replica/initial-placement.ts'
 
@@ -31,7 +31,7 @@ export function layoutOf(
   }
 }
 
-/** The layout that the store's program had up to release 0.3.0, and a function that switches to it; `undefined` if it equals `given`. */
+/** The layout that the store's program gives with {@link earlierTable}, and a function that switches to it; `undefined` if it equals `given`. */
 export function earlierPlacement(
   store: Store,
   given: Layout,

@@ -24,7 +24,7 @@ import { shardsOf } from '../replica/initial-placement.ts'
 import type { PlacedShard } from '../replica/initial-placement.ts'
 import type { Store } from '../replica/store.ts'
 import { FullDiskRecovery } from './full-disk-recovery.ts'
-import { checkKeyHash } from '../compat/key-hash-check.ts'
+import { checkKeyHash } from '../stored-formats/key-hash-check.ts'
 
 /** A store of ranges may start with a single range, and splits it as it grows. */
 const RANGES_EXPECTED = 16
@@ -212,7 +212,7 @@ export class ShardReplicas {
     onDisk?.onFailure(stopOnFailure(replica, tick))
     onDisk?.claim()
     store.add(shard, replica, machine)
-    // Data of 0.1.0 does not record its key hash, so the stored keys are checked against the hash.
+    // Where the data does not record its key hash, the stored keys are checked against the hash.
     if (options.range !== undefined || this.#identity.record.layout?.hashing !== undefined) return
     await checkKeyHash(machine, replica.consensus().lastIndex, store.partitioner, (reason) =>
       this.#identity.refuseOptions(reason),
@@ -248,8 +248,7 @@ export class ShardReplicas {
     const range = store.routes.ranged || isAdded ? (initialRange ?? 'none') : undefined
     const now = (): number => store.replica(shard)?.nowMs ?? 0
     const { history } = this.#options
-    const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
-    const savesHistory = (): boolean => isLong && store.allHave('histories')
+    const savesHistory = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
     return { shard, range, history, savesHistory, now }
   }
 }

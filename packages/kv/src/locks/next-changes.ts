@@ -35,7 +35,8 @@ function subscribeOnce(
   { shard, after, prefix, waitMs, signal }: ChangesWanted,
 ): Promise<SubscriptionEnd | undefined> {
   return new Promise((resolve) => {
-    if (router.subscribe === undefined) return resolve({ type: 'unsupported' })
+    // An engine has no streams, so its pages are always fetched.
+    if (router.subscribe === undefined) return resolve({ type: 'fetch' })
     if (signal.aborted) throw abortError(signal, 'the wait for a lock')
     const finish = (end?: SubscriptionEnd): void => {
       subscription.cancel()

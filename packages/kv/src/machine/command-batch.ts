@@ -3,7 +3,7 @@
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import { transientBytes } from '../transient-bytes.ts'
 
-/** In the place of a command's version. Releases before 0.2.0 refuse such a request as `MALFORMED`. */
+/** In the place of a command's version. */
 const BATCH_VERSION = 128
 /** Most commands in a batch. Part of the format: the count is stored less one, in a byte. */
 export const BATCH_COMMANDS_MAX = 256

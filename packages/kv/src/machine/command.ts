@@ -15,14 +15,14 @@ import type { RangeTransferCommand } from './range-transfer-command.ts'
 import { readPhase, writeEach, writePhase } from './phase.ts'
 import type { Phase } from './phase.ts'
 
-/** The version byte of commands that every release knows. */
+/** The version byte of all commands that need none of the following. */
 const COMMAND_VERSION = 1
-/** Transactions with a `rewrite` or a `touch`. Only a98b7fd (before 0.1.0) refuses them. */
+/** Transactions with a `rewrite` or a `touch`. */
 const TTL_VERSION = 2
-/** Since 0.1.0: transactions with a value above `valueBytesMax`. */
+/** Transactions with a value above `valueBytesMax`. */
 const LONG_VALUE_VERSION = 3
 /**
- * Since 0.2.0: transactions with a phase, a range check, an integer comparison, a lease renewal or
+ * Transactions with a phase, a range check, an integer comparison, a lease renewal or
  * an absolute expiry.
  */
 const PHASE_VERSION = 4
@@ -279,7 +279,7 @@ function longestOf(items: readonly (Op | Comparison)[]): number {
   return bytes
 }
 
-/** Whether an encoded command is above version 1, so that a98b7fd (before 0.1.0) refuses it. */
+/** Whether an encoded command is above version 1. */
 export function hasNewerVersion(bytes: Uint8Array): boolean {
   return bytes[VERSION_AT] !== COMMAND_VERSION
 }
@@ -332,8 +332,8 @@ export function decodeCommand(bytes: Uint8Array): KvCommand {
   const header = { timeMs: reader.uint53(), shard: reader.varint(), epoch: reader.varint() }
   const command = readRest(reader, type, header, version)
   reader.end()
-  // The version byte must match the content. A `touch` marked as version 1 would be refused by
-  // replicas of a98b7fd (before 0.1.0). If this replica applied it, their states would diverge.
+  // The version byte must match the content, because a leader chooses its checks by that byte
+  // alone. Every release refuses a mismatch, so that all replicas do the same.
   if (version !== versionOf(command)) throw malformed('the version of another command')
   return command
 }
@@ -400,10 +400,10 @@ function readTransaction(reader: ByteReader): TransactionBody {
 /**
  * Reads the shard and shard version of a command, for the leader's check before it proposes.
  *
- * Until all hosts report `outdated-yields`, which a98b7fd (before 0.1.0) lacks, a `yield` names no
- * shard version. Its field holds the maximum, and replicas apply it at any version. A delayed copy
- * could then give keys to a shard that no longer exists. Reporting the version that the `yield`
- * would set lets the leader refuse such a copy.
+ * A host of 0.8.0 sends a `yield` without a shard version while another host has not reported its
+ * features. The field then holds the maximum, and replicas apply the command at any version. A
+ * delayed copy could give keys to a shard that no longer exists. Reporting the version that the
+ * `yield` would set lets the leader refuse such a copy.
  */
 export function peekHeader(bytes: Uint8Array): CommandHeader {
   const reader = new ByteReader(bytes)

@@ -24,11 +24,6 @@ export class SentTransaction {
     this.#version = transactionVersion(body)
   }
 
-  /** Whether hosts of the first 0.0.0 build refuse it. */
-  get isNewer(): boolean {
-    return this.#version > 1
-  }
-
   /** The bytes of the command. */
   encode(header: CommandHeader, step: SessionStep): Uint8Array {
     writer.reset()

@@ -41,7 +41,7 @@ export interface SnapshotHeader {
   readonly revision: number
   /** Which keys it serves. */
   readonly ownership: OwnershipState
-  /** Whether it had a command that hosts of the first 0.0.0 build do not know. */
+  /** Whether it has applied a command above version 1. */
   readonly hasNewerCommands: boolean
 }
 
@@ -109,7 +109,6 @@ function* encodingSteps(state: ShardState<ScannedEntries>): Generator<EncodingSt
   header.varint(state.sessions.length)
   // A shard of hash slots always serves all keys, so this part is omitted.
   if (!isPlain(state.ownership) || state.hasNewerCommands) writeOwnership(header, state.ownership)
-  // Hosts of the first 0.0.0 build refuse what follows, as they would the commands after the snapshot.
   if (state.hasNewerCommands) header.uint8(1)
   yield block(HEADER, header)
   yield* encodeEntries(state.entries)

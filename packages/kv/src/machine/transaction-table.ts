@@ -50,7 +50,7 @@ export class TransactionTable implements TransactionState {
   readonly prepared: Map<string, PreparedPart> = new Map()
   readonly decisions: Map<string, Decision>
   readonly recovered: Map<string, number>
-  /** Whether a phase or a lease renewal was ever applied. Until then, snapshots stay readable by hosts before 0.2.0. */
+  /** Whether a phase or a lease renewal was ever applied. Until then, snapshots omit the table. */
   isUsed: boolean
   /** Bytes of locks and staged writes. */
   bytes = 0

@@ -1,5 +1,5 @@
 // What a store adds to the cluster's rebalancer: splits, merges and reshards, and the fence that ends a move.
-import { REPLACE_AFTER_MS, obstacleOf, withMapHosts } from '@quorate/cluster/internal'
+import { REPLACE_AFTER_MS, obstacleOf } from '@quorate/cluster/internal'
 import type { RebalancerHooks, RebalancerTools } from '@quorate/cluster/internal'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
@@ -73,7 +73,6 @@ function transferContext(
   tools: RebalancerTools,
   stalled: StalledSplits,
 ): RangeTransferContext {
-  const { reconciler } = tools
   return {
     router: store.router,
     timeMs: () => store.timeMs(),
@@ -95,9 +94,6 @@ function transferContext(
       else await tools.limiter.wait(bytes, tools.signal)
       tools.copied.add(bytes)
     },
-    refusesOutdated: () =>
-      reconciler.allHave('outdated-yields', Object.keys(reconciler.placement.hosts)),
-    canAbandon: () => reconciler.allHave('abandoned-splits', withMapHosts(reconciler.placement)),
     stalled,
     change: async (command: ShardMapChange) => {
       await tools.change(command)

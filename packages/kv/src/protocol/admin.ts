@@ -24,7 +24,7 @@ export function decodeAdmin(bytes: Uint8Array): AdminRequest {
   return decodeRequest(bytes, isStoreRequest)
 }
 
-/** Names the user in a request that begins a backup or restore, whose limits users share. Hosts before 0.3.0 ignore it. */
+/** Names the user in a request that begins a backup or restore, whose limits users share. */
 export function withUser(bytes: Uint8Array, user: string | undefined): Uint8Array {
   const request = decodeAdmin(bytes)
   return request.op === 'capture' || request.op === 'section-open'

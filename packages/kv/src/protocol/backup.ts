@@ -50,11 +50,11 @@ export interface Inventory {
   readonly kinds: readonly string[]
   readonly isManaged: boolean
   readonly hasUsers: boolean
-  /** Hosts that run a release without sections. */
-  readonly outdated: readonly NodeId[]
+  /** Always empty. Hosts and clients of release 0.8.0 require it. */
+  readonly outdated: readonly []
   readonly unreachable: readonly NodeId[]
   /** The IDs of the cluster, and of those that it was restored from. Absent up to release 0.8.0. */
   readonly clusterIds?: readonly string[] | undefined
-  /** The groups that applications run outside any store. Absent from `host-inventory` and in release 0.2.0. */
+  /** The groups that applications run outside any store. Absent from `host-inventory`. */
   readonly omittedGroups?: readonly GroupId[] | undefined
 }

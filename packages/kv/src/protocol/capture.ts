@@ -8,11 +8,11 @@ export type CaptureRequest =
       readonly op: 'capture'
       readonly shard: number
       readonly start?: string | undefined
-      /** Names the backup for which transactions across shards pause; absent from releases before 0.2.0. */
-      readonly cut?: number | undefined
-      /** Only waits until no write is staged. Hosts of 0.2.0 and earlier hold a state anyway. */
+      /** Names the backup for which transactions across shards pause. */
+      readonly cut: number
+      /** Only waits until no write is staged. */
       readonly drainOnly?: boolean | undefined
-      /** Also pauses all other writes, for at most this long. Hosts of 0.2.0 and earlier ignore it. */
+      /** Also pauses all other writes, for at most this long. */
       readonly pauseMs?: number | undefined
       /** Whose share of the limit it takes; set by the host that the client has asked. */
       readonly user?: string | undefined
@@ -38,10 +38,13 @@ export interface HeldState {
   readonly revision: number
   /** The keys in it; absent: none. */
   readonly range?: RangeJson | undefined
-  /** The epoch of the shard; absent from releases before 0.1.0. */
-  readonly epoch?: number | undefined
-  /** How many prepares and decides the shard had applied; absent from releases before 0.2.0. */
-  readonly steps?: number | undefined
-  /** No key was written or has expired after this revision; absent from hosts that do not pause writes. */
-  readonly changed?: number | undefined
+  readonly epoch: number
+}
+
+/** The response to `capture`. */
+export interface CapturedState extends HeldState {
+  /** How many prepares and decides the shard had applied. */
+  readonly steps: number
+  /** No key was written or has expired after this revision. */
+  readonly changed: number
 }

@@ -6,7 +6,7 @@ import { BATCH_BYTES_MAX } from '../machine/command-batch.ts'
 import { isTransaction, peekHeader } from '../machine/command.ts'
 import { transientBytes } from '../transient-bytes.ts'
 
-/** In the place of a command's version. Releases before 0.3.0 refuse such a request as `MALFORMED`. */
+/** In the place of a command's version. */
 const COMMIT_VERSION = 129
 
 const writer = new ByteWriter(4_096)

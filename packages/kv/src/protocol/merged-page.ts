@@ -5,7 +5,7 @@ import { decodeAnswer, decodeQuery } from '../machine/query.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
 import { transientBytes } from '../transient-bytes.ts'
 
-/** Takes the place of the query version, so that hosts before 0.3.0 respond `malformed`. */
+/** Takes the place of the query version. */
 const MERGED_VERSION = 0x4d
 /** Most shards of one query. */
 export const MERGED_SHARDS_MAX = 256
@@ -93,7 +93,7 @@ export function encodeMergedPage(revisions: MergedPage['revisions'], page: Uint8
   return writer.finish()
 }
 
-/** @throws QuorateError `MALFORMED`, also for the response of a host before 0.3.0 */
+/** @throws QuorateError `MALFORMED` */
 export function decodeMergedPage(bytes: Uint8Array, shards: number): MergedPage {
   const reader = new ByteReader(bytes)
   if (reader.uint8() !== MERGED_VERSION) throw malformed('the host does not merge shards')

@@ -3,7 +3,7 @@
 import { releasedReason } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 
-/** How the message of such a refusal begins. Clients before 0.3.0 match it. */
+/** How the message of such a refusal begins. Hosts and clients of release 0.8.0 match it where an error has no reason. */
 export const QUOTA_EXCEEDED = 'quota exceeded: '
 
 /**

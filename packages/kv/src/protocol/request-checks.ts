@@ -68,7 +68,7 @@ const STORE_CHECKS: RequestChecks<StoreRequest> = {
   capture: {
     shard: field.whole,
     start: field.optional((start) => isRangeJson({ start })),
-    cut: field.optional(field.integer),
+    cut: field.integer,
     drainOnly: field.any,
     pauseMs: field.optional(field.integer),
     user: field.any,

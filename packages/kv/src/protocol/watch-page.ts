@@ -23,7 +23,7 @@ export interface WatchPage {
 /**
  * The bytes of a page.
  *
- * @param hasBefore - whether it has what keys held before; the first 0.0.0 build cannot read that
+ * @param hasBefore - whether it has what keys held before
  */
 export function encodeWatchPage(
   revision: number,

@@ -3,7 +3,7 @@ import { HostMark } from '@quorate/cluster/internal'
 import type { StoreOnDisk } from '@quorate/cluster/internal'
 import type { OfflineGroups } from '@quorate/runtime'
 import { CheckedDatabase, Records } from '@quorate/runtime/internal'
-import { readRootHeader } from '../compat/page-format.ts'
+import { readRootHeader } from '../stored-formats/page-format.ts'
 import type { OfflineKv } from './offline-kv.ts'
 
 /**

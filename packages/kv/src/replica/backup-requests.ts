@@ -97,7 +97,7 @@ async function clusterInventory(store: Store, timeoutMs: number): Promise<Invent
     .map(async (host): Promise<Inventory> => {
       const reply = await store.ask(host, { kind: 'admin', timeoutMs, payload })
       if (reply.ok) return fromJson(reply.body) as Inventory
-      return { ...own, [reply.error.code === 'MALFORMED' ? 'outdated' : 'unreachable']: [host] }
+      return { ...own, unreachable: [host] }
     })
   const hosts = store.placement === undefined ? store.hosts : withMapHosts(store.placement)
   const [groups, inventories] = await Promise.all([
@@ -114,7 +114,7 @@ async function clusterInventory(store: Store, timeoutMs: number): Promise<Invent
     isManaged: all.some(({ isManaged }) => isManaged),
     hasUsers: all.some(({ hasUsers }) => hasUsers),
     clusterIds: [...new Set(all.flatMap((one) => one.clusterIds ?? []))].slice(0, CLUSTER_IDS_MAX),
-    outdated: all.flatMap(({ outdated }) => outdated),
+    outdated: [],
     unreachable: all.flatMap(({ unreachable }) => unreachable),
     omittedGroups: groups,
   }
@@ -127,15 +127,8 @@ export async function fenceShard(
   request: FenceRequest,
   timeoutMs: number,
 ): Promise<Fenced> {
-  const { shard, op } = request
+  const { shard } = request
   if (request.op === 'restore-settle') store.restores.check('keys', request.pass)
-  const refusal =
-    op === 'restore-settle'
-      ? undefined
-      : await store.features.refusal('revision-floor', store.hosts, timeoutMs)
-  // A restore can do without the end of sessions, so it must not wait for a host that is down.
-  if (refusal !== undefined)
-    throw op === 'end-sessions' ? new QuorateError('NOT_SUPPORTED', refusal.message) : refusal
   const { replica, machine } = served
   await replica.readBarrier('quorum', { timeoutMs })
   const revisionMin = await revisionMinOf(served, request)

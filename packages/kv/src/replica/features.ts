@@ -1,31 +1,8 @@
-// The features that a store adds to those of the cluster. A new command waits until every host has its feature.
+// Lists the features that a store adds to those of the cluster. A new command gets a name here, and is proposed only
+// once every host reports that name (ADR 31).
 
-/**
- * What hosts of the first 0.0.0 build do otherwise, where all replicas have to do the same:
- *
- * - `outdated-yields`: a `yield` that names an older epoch is refused when it is applied;
- * - `lifetimes`: transactions can change and keep the lifetime of a key;
- * - `revision-floor`: a `fence` can raise the revision;
- * - `histories`: snapshots can have the history for watches;
- * - `transactions`: two-phase commit, range checks, integer comparisons, lease renewals and absolute expiry times;
- * - `batches`: a log entry can hold several commands;
- * - `long-values`: values can exceed `kvLimits.valueBytesMax`;
- * - `abandoned-splits`: a split can be abandoned.
- *
- * Release 0.1.0 lacks `revision-floor`, `transactions` and `batches`. Release 0.2.0 has all of these features.
- */
-export type Feature =
-  | 'outdated-yields'
-  | 'lifetimes'
-  | 'revision-floor'
-  | 'histories'
-  | 'transactions'
-  | 'batches'
-  | 'long-values'
-  | 'abandoned-splits'
-
-/** What this release has. */
-export const FEATURES: readonly Feature[] = [
+/** Every supported release has these, so nothing waits for them here. Hosts of 0.8.0 still ask their peers for them. */
+export const FEATURES: readonly string[] = [
   'outdated-yields',
   'lifetimes',
   'revision-floor',

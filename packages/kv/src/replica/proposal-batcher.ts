@@ -25,8 +25,6 @@ export interface ProposalBatcherContext {
   readonly replica: Pick<Replica, 'propose'>
   readonly clock: Pick<Clock, 'defer'>
   readonly commandBytesMax?: number | undefined
-  /** Whether all hosts can apply batches. */
-  mayBatch?(): boolean
 }
 
 /** Passes proposals to a replica in order. */
@@ -46,7 +44,7 @@ export class ProposalBatcher {
     const isFull = this.#open.length === BATCH_COMMANDS_MAX || this.#bytes + bytes > this.#bytesMax
     if (isFull || !isBatchable) this.flush()
     if (this.#open.length === 0) {
-      if (!isBatchable || this.#context.mayBatch?.() !== true) return this.#proposeAlone(proposal)
+      if (!isBatchable) return this.#proposeAlone(proposal)
       this.#context.clock.defer(this.flush)
     }
     this.#open.push(proposal)

@@ -72,16 +72,11 @@ export class ShardReplica {
       backups: this.backups,
       reservations: new ShardReservations(parts),
     })
-    let hasTransactions = machine.transactions.isUsed
     const onApplied = (): void => {
       gate.queue.changed()
       pending.applied()
       context.quota?.applied(machine)
       expiry.onApplied()
-      if (hasTransactions || !machine.transactions.isUsed) return
-      hasTransactions = true
-      // Release 0.1.0 would skip the entries of transactions, but it refuses a snapshot that has them.
-      clock.defer(() => void replica.takeSnapshot().catch(() => {}))
     }
     this.#cleanup.push(
       machine.onApplied(onApplied),

@@ -74,11 +74,7 @@ export class WatchStreams {
   handle(request: KvRequest & { readonly kind: 'stream' }, respond: Respond): void {
     const { access } = this.#store
     const { origin, payload } = request
-    if (origin === undefined)
-      throw new QuorateError(
-        'NOT_SUPPORTED',
-        'the forwarding host has no watch streams; upgrade it',
-      )
+    if (origin === undefined) throw new QuorateError('MALFORMED', 'a stream request has no origin')
     if (access.version < origin.usersVersion)
       throw new QuorateError('UNAVAILABLE', 'this host has not received the latest permissions yet')
     const { caller } = origin

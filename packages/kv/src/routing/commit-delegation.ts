@@ -17,8 +17,7 @@ import type { SessionWrite } from './session-write.ts'
 
 /** The most that a command adds to the size of its part: header, phase and host ID. */
 const COMMAND_BYTES = 256
-/** How long the client coordinates after a host before 0.3.0 has refused, and after a missing response. */
-const UNSUPPORTED_MS = 60_000
+/** How long the client coordinates after a missing response. */
 const UNANSWERED_MS = 1_000
 /**
  * How long the sequence number of a resolve is kept after the response. Once it is released, a later write that
@@ -104,7 +103,6 @@ export class CommitDelegation {
       )
     } catch (error) {
       if (isQuorateError(error, 'TIMEOUT')) throw error
-      if (isQuorateError(error, 'MALFORMED')) this.#pause(UNSUPPORTED_MS)
       if (isQuorateError(error, 'OUTCOME_UNKNOWN'))
         sent = writes.map((write) => this.#command(write))
     } finally {

@@ -16,8 +16,6 @@ import type { Route, RouteTable } from './routes.ts'
 
 /** Most concurrent requests of one scan. */
 const REQUESTS_MAX = 32
-/** How long shards are read separately after a host could not merge them. It may have been upgraded by then. */
-const UNMERGED_MS = 60_000
 
 /** What the hosts have returned for a scan. */
 export interface HostPages {
@@ -52,7 +50,6 @@ interface Scan {
 /** The merged reads of one router. */
 export class HostPageReader {
   readonly #context: HostPagesContext
-  #unmergedUntilMs = -Infinity
 
   constructor(context: HostPagesContext) {
     this.#context = context
@@ -69,8 +66,7 @@ export class HostPageReader {
     const { mode } = this.#context.level(0, consistency)
     const anyReplica = isForAnyReplica({ mode })
     const groups = this.#byHost(anyReplica)
-    if (groups.length === routes.serving.length || clock.now() < this.#unmergedUntilMs)
-      return undefined
+    if (groups.length === routes.serving.length) return undefined
     const result: HostPages = { pages: [], unread: [], leftMs: Infinity }
     const scan = { query: encodeQuery(query), isWhole, consistency, anyReplica, options, result }
     while (groups.length > 0) {
@@ -109,10 +105,8 @@ export class HostPageReader {
       scan.result.pages.push(page.entries)
     } catch (error) {
       shareFailure(group, asked)
-      // A host before 0.3.0 cannot decode the query. A small frame may hold only the page of one shard.
-      if (isQuorateError(error, 'MALFORMED'))
-        this.#unmergedUntilMs = this.#context.clock.now() + UNMERGED_MS
-      else if (!isQuorateError(error, 'LIMIT_EXCEEDED') || error.retryable) throw error
+      // A small frame may hold only the page of one shard.
+      if (!isQuorateError(error, 'LIMIT_EXCEEDED') || error.retryable) throw error
     }
     group.forEach((route, at) => {
       const revision = page?.revisions[at]

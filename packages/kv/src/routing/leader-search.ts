@@ -1,5 +1,5 @@
 // Asks the other replicas of a shard who leads it, while its presumed leader is silent. A host responds at once with all
-// shards that it leads. Hosts up to 0.7.0 do not know the question, and are asked for their full report.
+// shards that it leads.
 import type { Attempts } from '@quorate/cluster/internal'
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
@@ -11,21 +11,12 @@ const TIMEOUT_MS = 2_000
 const PAUSE_MS = 100
 /** The pause without a response. The first request may go through the silent host, while the other host is dialled. */
 const RETRY_MS = 400
-/** Large reports are requested less often, so that they take at most 4 Mbit/s. */
+/** Long responses are requested less often, so that they take at most 4 Mbit/s. */
 const BYTES_PER_MS = 500
-/** After this time, a host that has refused the question may have been upgraded. */
-const OLD_FOR_MS = 60_000
-
-/** What is needed of each replica in a host's report. */
-interface ReportedReplica {
-  readonly shard: ShardId
-  readonly leader: NodeId | undefined
-}
 
 /** The requests to one host. They share their attempts, so a connection carries only one of them at a time. */
 interface Questions extends Attempts {
   afterMs: number
-  isOldUntilMs: number
   /** The hosts whose successors are wanted. */
   readonly silent: Set<NodeId>
 }
@@ -54,16 +45,11 @@ export class LeaderSearch {
   }
 
   #send(host: NodeId, questions: Questions): void {
-    const now = this.#clock.now()
-    const kind = now < questions.isOldUntilMs ? 'report' : 'leads'
-    questions.afterMs = now + RETRY_MS
+    questions.afterMs = this.#clock.now() + RETRY_MS
     const onReply = (reply: KvReply): void => {
-      if (reply.ok) return this.#learn(host, reply.body, questions)
-      if (kind === 'report' || reply.error.code !== 'MALFORMED') return
-      questions.isOldUntilMs = this.#clock.now() + OLD_FOR_MS
-      this.#send(host, questions)
+      if (reply.ok) this.#learn(host, reply.body, questions)
     }
-    this.#exchange.send(host, { kind, timeoutMs: TIMEOUT_MS }, onReply, questions)
+    this.#exchange.send(host, { kind: 'leads', timeoutMs: TIMEOUT_MS }, onReply, questions)
   }
 
   #questionsTo(host: NodeId): Questions {
@@ -73,7 +59,6 @@ export class LeaderSearch {
         untilMs: 0,
         unanswered: [],
         afterMs: -Infinity,
-        isOldUntilMs: -Infinity,
         silent: new Set(),
       }
       this.#questions.set(host, questions)
@@ -82,7 +67,7 @@ export class LeaderSearch {
   }
 
   #learn(host: NodeId, body: Uint8Array, questions: Questions): void {
-    for (const shard of shardsLedBy(host, body)) {
+    for (const shard of ledShards(body)) {
       const route = this.#routes.all[shard]
       if (route === undefined) continue
       if (route.leader === undefined || questions.silent.has(route.leader)) route.leader = host
@@ -92,15 +77,11 @@ export class LeaderSearch {
   }
 }
 
-/** Reads the response to `leads`, or a report. A malformed response names no shard. */
-function shardsLedBy(host: NodeId, body: Uint8Array): readonly ShardId[] {
+/** Reads the response to `leads`. A malformed response names no shard. */
+function ledShards(body: Uint8Array): readonly ShardId[] {
   try {
-    const response = JSON.parse(decodeUtf8(body)) as
-      | unknown[]
-      | { readonly replicas: readonly ReportedReplica[] }
-    if (Array.isArray(response)) return response.filter((shard) => typeof shard === 'number')
-    // Only a host's claim about itself counts, because a follower may still name an earlier leader.
-    return response.replicas.filter(({ leader }) => leader === host).map(({ shard }) => shard)
+    const response: unknown = JSON.parse(decodeUtf8(body))
+    return Array.isArray(response) ? response.filter((shard) => typeof shard === 'number') : []
   } catch {
     return []
   }

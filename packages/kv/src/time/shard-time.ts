@@ -1,6 +1,5 @@
 // The time that a shard's leader stamps: the median time of all hosts. If log time is already ahead
-// of it, because a host of the first 0.0.0 build led with a wrong clock, log time continues at its own
-// rate.
+// of it, because it was stamped by a wrong clock, log time continues at its own rate.
 import type { Clock } from '@quorate/core'
 
 /** Log time that is ahead runs so much slower, and is met by the clocks in the end. */

@@ -1,5 +1,5 @@
 // The requests between hosts and from admins by which users are kept: the administration of a store passes them
-// on, and hosts of early 0.0.0 builds refuse them.
+// on.
 import type { NodeId, ShardId } from '@quorate/core'
 import { overlappingGrants } from './rights.ts'
 import type { KvGrant } from './rights.ts'
@@ -76,7 +76,7 @@ export interface KvUser {
 export interface UserChangeResult {
   /** Hosts that could not be reached, and may not enforce the change yet. */
   readonly behind: readonly NodeId[]
-  /** After `revoke`: the user's grants that still allow some or all of that access. Hosts before 0.3.0 omit it. */
+  /** After `revoke`: the user's grants that still allow some or all of that access. */
   readonly remainingGrants?: readonly KvGrant[] | undefined
   /** After `password`: the ids of the user's tokens, which stay valid; absent if there are none. */
   readonly remainingTokens?: readonly string[] | undefined

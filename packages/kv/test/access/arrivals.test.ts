@@ -10,7 +10,7 @@ import { UserKeeper } from '../../src/placement/reconcile/user-keeper.ts'
 import type { UserKeeperContext } from '../../src/placement/reconcile/user-keeper.ts'
 import { ROOT } from '../support/users.ts'
 
-/** The leader of a map with the host `a`. The host `old` runs a release without users. */
+/** The leader of a map with the host `a`. The host `mute` never responds. */
 class Leader {
   readonly machine = shardMapMachine({
     version: 1,
@@ -44,7 +44,7 @@ class Leader {
     held: () => undefined,
     map: () => ({ replica: this.#replica, machine: this.machine }),
     ask: async (host: string) => {
-      if (host === 'old') throw new QuorateError('MALFORMED', 'it cannot be read')
+      if (host === 'mute') throw new QuorateError('TIMEOUT', 'it has not responded')
       await this.onAsk()
     },
   } as unknown as UserKeeperContext)
@@ -96,18 +96,18 @@ async function timeOut(leader: Leader, call: () => Promise<string>): Promise<voi
   leader.isSlow = false
 }
 
-test('an earlier release does not join after a first user that has timed out', async () => {
+test('a silent host does not join after a first user that has timed out', async () => {
   const leader = new Leader()
   await timeOut(leader, () => leader.addUser())
-  expect(await leader.set('old', 'active')).toBe('NOT_SUPPORTED')
+  expect(await leader.set('mute', 'active')).toBe('NOT_SUPPORTED')
   expect(leader.state).toEqual([1, ['a']])
 })
 
-test('no first user follows the join of an earlier release that has timed out', async () => {
+test('no first user follows the join of a silent host that has timed out', async () => {
   const leader = new Leader()
-  await timeOut(leader, () => leader.set('old', 'active'))
+  await timeOut(leader, () => leader.set('mute', 'active'))
   expect(await leader.addUser()).toBe('NOT_SUPPORTED')
-  expect(leader.state).toEqual([0, ['a', 'old']])
+  expect(leader.state).toEqual([0, ['a', 'mute']])
 })
 
 test('a drain does not bring back a host whose leave has timed out', async () => {
@@ -127,9 +127,9 @@ test('waiting for a proposal that has timed out changes nothing in the map', asy
 
 test('no first user follows a join at another leader, while the hosts were asked', async () => {
   const leader = new Leader()
-  leader.onAsk = () => leader.interrupt(encodeChange({ type: 'host', id: 'old', state: 'active' }))
+  leader.onAsk = () => leader.interrupt(encodeChange({ type: 'host', id: 'mute', state: 'active' }))
   expect(await leader.addUser()).toBe('UNAVAILABLE')
   leader.onAsk = async () => {}
   expect(await leader.addUser()).toBe('NOT_SUPPORTED')
-  expect(leader.state).toEqual([0, ['a', 'old']])
+  expect(leader.state).toEqual([0, ['a', 'mute']])
 })

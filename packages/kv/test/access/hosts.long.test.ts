@@ -1,4 +1,4 @@
-// Hosts as a way around rights: one of an earlier release, one that was cut off, one that has restarted or that joins,
+// Hosts as a way around rights: one that is silent, one that was cut off, one that has restarted or that joins,
 // and clients that use the sessions of others.
 import type { ShardMap } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
@@ -31,22 +31,10 @@ async function open(options: ClusterOptions = {}): Promise<void> {
 // A test without a cluster may run alone.
 afterEach(() => cluster?.close())
 
-describe('a host of an earlier release', () => {
-  const older = new Set<string>()
-  const isFirstRelease = (host: string): boolean => older.has(host)
-
-  test('keeps the first user away, whichever host leads, and so does one that is silent', async () => {
-    older.clear()
-    older.add('c')
-    await open({ isFirstRelease })
+describe('a host that has not promised to check its clients', () => {
+  test('keeps the first user away', async () => {
+    await open()
     const { admin } = cluster.kv('a')
-    await expect(admin.changeUsers(ROOT)).rejects.toMatchObject({
-      code: 'NOT_SUPPORTED',
-      // Its own word where it leads the map, and that of the leader otherwise.
-      message: expect.stringMatching(/host c runs an older release|upgrade all hosts/),
-    })
-    await (await cluster.client()).put('k', 'v')
-    older.clear()
     expect(await admin.users()).toEqual([])
     await cluster.kill('c')
     // An attempt that begins just before the deadline reports only its own timeout.
@@ -59,31 +47,13 @@ describe('a host of an earlier release', () => {
     expect(await admin.users()).toHaveLength(1)
   })
 
-  test('gets no answer from the others where it comes later', async () => {
-    older.clear()
-    await open({ isFirstRelease, spare: ['d'] })
-    await cluster.kv('a').admin.changeUsers(ROOT)
-    older.add('d')
-    const late = await cluster.start('d')
-    await expect(late.kv.get('k')).rejects.toMatchObject({
-      code: 'UNAUTHORIZED',
-      message: expect.stringContaining('host d runs an earlier release'),
-    })
-    await expect(cluster.kv('a').admin.join('d')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
-    older.clear()
-    await cluster.kv('a').admin.join('d')
-    expect(await late.kv.get('k')).toBeUndefined()
-    expect(late.kv.access.isOn).toBe(true)
-  })
-
   test('is not added by a cordon, which needs no answer from a host of the map', async () => {
-    older.clear()
-    older.add('d')
-    await open({ isFirstRelease, spare: ['d'] })
+    await open({ spare: ['d'] })
     const { admin } = cluster.kv('a')
     await admin.changeUsers(ROOT)
-    await cluster.start('d')
-    await expect(admin.cordon('d')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
+    const outcome = (): Promise<string> =>
+      admin.cordon('d', { timeoutMs: 1_500 }).then(() => 'done', String)
+    await expect.poll(outcome, { timeout: 10_000 }).toMatch(/host d has not/)
     await cluster.kill('c')
     await admin.cordon('c')
     expect({ ...(await admin.placement()).hosts }).toEqual({
@@ -93,7 +63,7 @@ describe('a host of an earlier release', () => {
     })
   })
 
-  test('refuses the map with its users, which it would not respect', async () => {
+  test('is given a map that has its users, also by a snapshot', async () => {
     await open({ hosts: ['a'] })
     const initial = await cluster.kv('a').admin.placement()
     const machine = shardMapMachine(initial)
@@ -114,7 +84,7 @@ describe('a host of an earlier release', () => {
       })(),
     )
     expect([copy.placement, copy.users]).toEqual([machine.placement, machine.users])
-    // Earlier releases know this checksum alone.
+    // A map with users is stored with a checksum of its own kind.
     const [head, body] = chunks as [Uint8Array, Uint8Array]
     expect(new TextDecoder().decode(head).trim()).not.toBe(
       crc32c(body).toString(16).padStart(8, '0'),
@@ -319,17 +289,6 @@ describe('a session', () => {
 })
 
 describe('the map with users', () => {
-  test('has a snapshot on every host that holds it, which earlier releases refuse', async () => {
-    const seen: string[] = []
-    await open({ onReplica: (host, event) => void seen.push(`${host}: ${event}`) })
-    const snapshots = (): readonly string[] =>
-      cluster.ids.filter((id) => seen.some((event) => event === `${id}: taken kv-map`))
-    seen.length = 0
-    await cluster.kv('a').admin.changeUsers(ROOT)
-    await eventually(() => snapshots().length === 3)
-    expect(snapshots()).toEqual(cluster.ids)
-  })
-
   test('is not forgotten for one that knows no users', async () => {
     await open({ hosts: ['a'] })
     const { admin, access } = cluster.kv('a')

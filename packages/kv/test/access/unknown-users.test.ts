@@ -138,7 +138,7 @@ test('a host that learns late of the removal of all users keeps its promise for 
 })
 
 test.each(['MALFORMED', 'TIMEOUT'] as const)(
-  'the refusal of a host after %s has its reason, and the phrase that earlier hosts match',
+  'the refusal of a host after %s has its reason, and the phrase that hosts of 0.8.0 match',
   async (code) => {
     const access = newAccess()
     access.turnOn()

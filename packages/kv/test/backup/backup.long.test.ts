@@ -74,7 +74,7 @@ describe('a backup', () => {
       const onProgress = ({ shards }: { readonly shards: number }): void =>
         void progress.push(shards)
       // One that looks for keys in the wrong shard, as while they are moved, keeps no state of it from others.
-      const payload = encodeAdmin({ op: 'capture', shard: 1, start: '' })
+      const payload = encodeAdmin({ op: 'capture', shard: 1, cut: 1, start: '' })
       const request = { kind: 'admin', timeoutMs: 5_000, payload } as const
       for (let n = 0; n < 5; n++) {
         expect(await storeOf(kv).ask('a', request)).toMatchObject({ ok: true })

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
 import { KeysCut } from '../../src/backup/cut.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { decodeAdmin, encodeAdmin } from '../../src/protocol/admin.ts'
+import { decodeAdmin } from '../../src/protocol/admin.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { openBank, stopBefore, transfer } from '../support/bank.ts'
 
@@ -55,23 +55,4 @@ test('a cut is discarded if a captured shard has only prepared its part of a com
     return admin(...request)
   })
   await expect(fleet.run(attemptCut(router))).rejects.toThrow(CutLost)
-})
-
-test('a backup by an older client is refused once a transaction has written to two shards', async () => {
-  const { fleet, kv, accounts } = await openBank()
-  const { router } = storeOf(kv)
-  const capture = (shard: number): Promise<unknown> =>
-    fleet.run(
-      router.admin(
-        router.routes.route(shard),
-        encodeAdmin({ op: 'capture', shard }),
-        {},
-        'capture',
-      ),
-    )
-  await capture(0)
-  await fleet.run(transfer(accounts, 'a', 'z'))
-  // Shard 2 has the credit, and the captured shard 0 lacks the debit. A request does not say when its backup began.
-  for (const shard of [2, 0])
-    await expect(capture(shard)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
 })

@@ -55,7 +55,7 @@ test('backup does not name the groups of a store that is starting', async () => 
   expect(warnings).toEqual([undefined])
 })
 
-test('backup ignores a host that cannot list its groups, as in release 0.2.0', async () => {
+test('backup ignores a host that cannot list its groups', async () => {
   const all = new Clusters()
   const old = await all.host('b')
   const serve = old.serve.bind(old)

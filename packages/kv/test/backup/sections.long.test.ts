@@ -8,7 +8,6 @@ import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { BackupSource } from '../../src/index.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
-import { errorReply } from '../../src/protocol/wire.ts'
 import { handleFor } from '../../src/server/guarded.ts'
 import { RIGHTS_VALID_MS } from '../../src/users/rights.ts'
 import { ROOT, root } from '../support/users.ts'
@@ -94,31 +93,6 @@ describe('backup', () => {
     let warnings: unknown
     await all.backup(kv, { onProgress: (progress) => (warnings = progress.warnings) })
     expect(warnings).toEqual([expect.stringContaining('only the metadata')])
-  })
-
-  test('does not omit a recorded service because one host runs an earlier release', async () => {
-    const all = new Clusters()
-    const kv = await all.start('ab')
-    await notesOn(all, 'a', ['one'])
-    kv.cluster?.registerService({
-      name: 'notes',
-      status: () => Promise.reject(new Error('no status')),
-      leaveObjection: async () => undefined,
-    })
-    await pass(all.clock, 3_000, 50)
-    for (const store of [...all.stores.values()].map(storeOf)) {
-      const ask = store.ask.bind(store)
-      const unknown = Buffer.from(encodeAdmin({ op: 'host-inventory' }))
-      vi.spyOn(store, 'ask').mockImplementation(async (to, request) =>
-        request.kind === 'admin' && unknown.equals(request.payload)
-          ? errorReply(0, new QuorateError('MALFORMED', 'unknown'))
-          : ask(to, request),
-      )
-    }
-    await notesOn(all, 'b', ['one'])
-    let sections: unknown
-    await all.backup(kv, { onProgress: (progress) => (sections = progress.sections) })
-    expect(sections).toEqual([{ name: 'notes', counts: { notes: 1 } }])
   })
 
   test.each(['store', 'host'])(

@@ -120,7 +120,7 @@ describe('a comparison', () => {
   test.each([
     ['refill c', 'TIMEOUT', 'different', 'refill has failed'],
     ['digest c', 'COMPACTED', 'unknown', 'digest has failed'],
-    ['mark c', 'MALFORMED', 'unknown', 'the host runs an older release: upgrade it first'],
+    ['mark c', 'TIMEOUT', 'unknown', 'mark has failed'],
   ] as const)('says why where "%s" fails with %s', async (step, code, result, error) => {
     const group = new Group('xxy')
     group.fails[step] = code

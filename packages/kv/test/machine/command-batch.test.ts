@@ -1,7 +1,7 @@
 // A log entry with several commands has the effect of as many entries, in memory and on disk.
 import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { expect, test, vi } from 'vitest'
-import { checkKeyHash } from '../../src/compat/key-hash-check.ts'
+import { checkKeyHash } from '../../src/stored-formats/key-hash-check.ts'
 import { decodeBatchResults, encodeBatch } from '../../src/machine/command-batch.ts'
 import { encodeCommand, outlineOf, phaseBody } from '../../src/machine/command.ts'
 import { decodeResult } from '../../src/machine/result.ts'

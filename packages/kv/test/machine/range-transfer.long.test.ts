@@ -254,8 +254,6 @@ async function toTheEnd(
     aheadMs: () => Promise.resolve(0),
     commandBytesMax: 1_047_552,
     limitRate: () => Promise.resolve(),
-    refusesOutdated: () => Promise.resolve(true),
-    canAbandon: () => Promise.resolve(false),
     stalled: new StalledSplits({ now: () => 0 }, 0),
     change: () => Promise.resolve(),
     isStopped: () => false,
@@ -412,15 +410,13 @@ describe('keys on their way from one shard to another', () => {
     expect(world.served()).toEqual(world.model)
   })
 
-  test('are given away as the first release does it while not all hosts refuse old copies', async () => {
+  test('are given away by a step that names the next epoch', async () => {
     const epochs: (number | undefined)[] = []
-    for (const refusesOutdated of [false, true]) {
-      const world = fresh(1)
-      world.onStep = (command: RangeTransferCommand & { epoch?: number }) =>
-        void (command.type === 'yield' && epochs.push(command.epoch))
-      await toTheEnd(world, held('k30'), { refusesOutdated: async () => refusesOutdated })
-    }
-    expect(epochs).toEqual([undefined, 2])
+    const world = fresh(1)
+    world.onStep = (command: RangeTransferCommand & { epoch?: number }) =>
+      void (command.type === 'yield' && epochs.push(command.epoch))
+    await toTheEnd(world, held('k30'))
+    expect(epochs).toEqual([2])
   })
 
   test('are forgotten where they are deleted meanwhile, however many and long they are', async () => {

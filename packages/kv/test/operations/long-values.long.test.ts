@@ -5,13 +5,13 @@ import { rangeTable } from '@quorate/ring'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { kvLimits } from '../../src/index.ts'
 import type { KvEntry } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { neededFeature } from '../../src/replica/needed-feature.ts'
+import { checkCommandLimits } from '../../src/replica/shard/command-limits.ts'
 import { received } from '../support/disk-shard.ts'
 import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { Log, bytes, read } from '../support/machine.ts'
@@ -121,29 +121,11 @@ test.each([
   }
 })
 
-test('it waits for the last host of an older release, also after other new commands', async () => {
-  const cluster = await open({ limits })
-  const kv = cluster.kv('a')
-  await kv.touch('k', { ttlMs: 1_000, ...patient })
-  // A host of the last release knows lifetimes.
-  const asked = cluster.ids.map((id) =>
-    vi
-      .spyOn(storeOf(cluster.kv(id)).features, 'without')
-      .mockImplementation((feature) =>
-        Promise.resolve(feature === 'long-values' ? { host: 'c', isSilent: false } : undefined),
-      ),
-  )
-  await expect(kv.put('k', FIRST, patient)).rejects.toThrow(/host c runs an older release/)
-  expect(await kv.get('k', patient)).toBeUndefined()
-  for (const spy of asked) spy.mockRestore()
-  await kv.put('k', FIRST, patient)
-})
-
-test('only the version that older replicas refuse can have one, and a leader checks its own limit', () => {
+test('only command version 3 can have one, and a leader checks its own limit', () => {
   const value = new Uint8Array(kvLimits.valueBytesMax + 1)
   const command = new Log().command(1, 1, [{ type: 'put', key: bytes('k'), value, ttlMs: 0 }])
-  expect(neededFeature(command, 2_000_000)).toBe('long-values')
-  expect(() => neededFeature(command, 1_047_552)).toThrow(/at most 1040384 bytes on this host/)
+  expect(() => checkCommandLimits(command, 2_000_000)).not.toThrow()
+  expect(() => checkCommandLimits(command, 1_047_552)).toThrow(/at most 1040384 bytes on this host/)
   expect(() => decodeCommand(command.with(0, 4))).toThrow(/malformed/)
   for (const version of [1, 2, 5]) {
     expect(() => decodeCommand(command.with(0, version))).toThrow(/version/)

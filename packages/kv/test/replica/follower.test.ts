@@ -31,8 +31,6 @@ function followerOf({ machine }: Log, nowMs: number) {
     isCutOff: () => false,
     sampled: false,
     mapVersion: () => 1,
-    featureOf: () => 'lifetimes',
-    refusal: () => Promise.resolve(undefined),
   })
   return { served, clock }
 }

@@ -8,7 +8,7 @@ import { encodeQuery } from '../../src/machine/query.ts'
 import type { KvReply, KvRequest, ReadLevel } from '../../src/protocol/wire.ts'
 import { decodeWatchPage, sendable } from '../../src/protocol/watch-page.ts'
 import { ok, refusal } from '../support/asked-router.ts'
-import { bytes, put, remove, touch } from '../support/machine.ts'
+import { bytes, put, remove } from '../support/machine.ts'
 import { ServedShard } from '../support/served-shards.ts'
 
 const target = { shard: 0, epoch: 1, timeoutMs: 700 }
@@ -88,28 +88,12 @@ test('a barrier and the start of a watch have the revision after the confirmatio
   expect(pageOf(second)).toEqual({ revision: 2, changes: [] })
 })
 
-test('a command gets the cluster time, and is not proposed if a host cannot apply it', async () => {
+test('a command gets the cluster time', async () => {
   const shard = new ServedShard()
   shard.clock.advance(234)
   shard.ask(open())
   await settled()
   expect(shard.log.machine.timeMs).toBe(1_234)
-  const newer = (seq: number): KvReply[] =>
-    shard.ask({
-      kind: 'command',
-      timeoutMs: 1,
-      payload: shard.log.command(1, seq, [touch('k', 1)]),
-    })
-  const missing = new QuorateError('NOT_SUPPORTED', 'an older host')
-  const seen: string[] = []
-  // Once the log has such a command, all hosts knew it.
-  for (const [at, refused] of [missing, undefined, missing].entries()) {
-    shard.missing = refused
-    const replies = newer(at + 1)
-    await settled()
-    seen.push(...codes(replies))
-  }
-  expect([seen, shard.log.machine.revision]).toEqual([['NOT_SUPPORTED', 'ok', 'ok'], 3])
 })
 
 describe('a follower read', () => {

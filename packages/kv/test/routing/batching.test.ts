@@ -1,7 +1,6 @@
 // Calls of one turn share a request and a log entry, and each keeps its own outcome.
 import { createRandom } from '@quorate/core'
 import { testCluster } from '@quorate/test-support/kv/cluster'
-import { eventually } from '@quorate/test-support/time/eventually'
 import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
@@ -136,20 +135,12 @@ test('a locked key does not hold the other calls of its batch', async () => {
   expect(new Set(await fleet.run(Promise.all(locked)))).toEqual(new Set([102, 103, true]))
 })
 
-test('a host that cannot read batches gets single commands, in order', async () => {
+test('the commands of a batch that is refused as malformed are sent alone, in order', async () => {
   const { fleet, client, onBatch, requests } = await open()
   onBatch((_, respond) => respond(refusal('MALFORMED')))
   const twice = (): Promise<number[]> =>
     fleet.run(Promise.all([client.increment('r'), client.increment('r')]))
-  expect([await twice(), await twice(), requests('command')]).toEqual([[1, 2], [3, 4], 5])
-})
-
-test('entries are not shared until all hosts support batches', async () => {
-  const { fleet, client, store, lastIndex } = await open()
-  vi.spyOn(store.features, 'allHave').mockImplementation((feature) => feature !== 'batches')
-  const index = lastIndex()
-  await fleet.run(Promise.all([client.put('r', 'x'), client.put('s', 'x')]))
-  expect(lastIndex() - index).toBe(2)
+  expect([await twice(), await twice(), requests('command')]).toEqual([[1, 2], [3, 4], 6])
 })
 
 test('gets of one turn are one request', async () => {
@@ -196,7 +187,6 @@ test('on a disk that is low on space, a delete succeeds beside a refused put', a
   })
   const kv = cluster.kv('a')
   await kv.put('r', 'x')
-  await eventually(() => storeOf(kv).allHave('batches'))
   isLow = true
   expect(await Promise.allSettled([kv.put('s', 'x'), kv.delete('r')])).toMatchObject([
     { reason: { code: 'NO_SPACE' } },

@@ -11,7 +11,7 @@ import type { ClusterMap, MappedShard } from '../../src/routing/routes.ts'
 import { floorOf, shardSession } from '../../src/routing/session.ts'
 import type { SessionPlace } from '../../src/routing/session.ts'
 import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
-import { EVERYTHING, bytes, put, touch } from '../support/machine.ts'
+import { EVERYTHING, bytes, put } from '../support/machine.ts'
 
 import * as wire from '../../src/protocol/wire.ts'
 
@@ -288,32 +288,30 @@ describe('a call', () => {
   test('leaves a silent leader only for a host that reports itself as the leader', () => {
     const asked = new AskedRouter()
     const { first } = asked.write()
-    const respond = (leaders: Record<string, string>): void => {
+    const respond = (leader: string): void => {
       for (const { to, reply } of asked.questions.splice(0))
-        reply(
-          ok(bytes(JSON.stringify({ host: to, replicas: [{ shard: 0, leader: leaders[to] }] }))),
-        )
+        reply(ok(bytes(to === leader ? '[0]' : '[]')))
       asked.clock.advance(200)
     }
     asked.clock.advance(600)
     expect(asked.questions.map(({ to }) => to)).toEqual(['b', 'c'])
-    respond({ b: 'a', c: 'b' })
+    respond('a')
     expect(asked.sent).toEqual([])
-    respond({ b: 'c', c: 'c' })
+    respond('c')
     asked.clock.advance(10)
     expect(asked.sent.map((one) => [one.to, command(one)])).toEqual([['c', command(first)]])
   })
 
-  test('asks for the led shards, and for a report only if the host refuses that question', () => {
+  test('asks for the led shards, and ignores a host that refuses the question', () => {
     const asked = new AskedRouter()
     asked.write()
     asked.clock.advance(600)
     const kinds = () => asked.questions.map(({ to, request }) => `${to} ${request.kind}`)
     expect(kinds()).toEqual(['b leads', 'c leads'])
-    const [ofOld, ofNew] = asked.questions.splice(0)
-    ofOld!.reply(refusal('MALFORMED'))
-    expect(kinds()).toEqual(['b report'])
-    ofNew!.reply(ok(bytes('[0]')))
+    const [ofB, ofC] = asked.questions.splice(0)
+    ofB!.reply(refusal('MALFORMED'))
+    expect(kinds()).toEqual([])
+    ofC!.reply(ok(bytes('[0]')))
     asked.clock.advance(210)
     expect(asked.sent.map(({ to }) => to)).toEqual(['c'])
   })
@@ -329,15 +327,12 @@ describe('a call', () => {
     expect([await outcome, asked.router.calls]).toMatchObject([{ code: 'NO_SPACE' }, 0])
   })
 
-  test.each([
-    [put('k', ''), 'MALFORMED'],
-    [touch('k', 1), 'NOT_SUPPORTED'],
-  ])('fails if the host cannot decode it, case %#', async (op, code) => {
+  test('fails if the host cannot decode it', async () => {
     const asked = new AskedRouter()
-    const call = asked.router.transact(0, { ...body, success: [op] }, {}, 'a write')
+    const call = asked.router.transact(0, body, {}, 'a write')
     asked.next().reply(result(100))
     asked.next().reply(refusal('MALFORMED'))
-    await expect(call).rejects.toMatchObject({ code })
+    await expect(call).rejects.toMatchObject({ code: 'MALFORMED' })
   })
 
   test('in a session requests the newest revision that the session has seen', async () => {

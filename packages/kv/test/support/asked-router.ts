@@ -75,9 +75,7 @@ export class AskedRouter {
       refresh: () => void this.refreshes++,
       exchange: {
         send: (to, request, reply) =>
-          void (
-            request.kind === 'report' || request.kind === 'leads' ? this.questions : this.sent
-          ).push({
+          void (request.kind === 'leads' ? this.questions : this.sent).push({
             to,
             request,
             reply,

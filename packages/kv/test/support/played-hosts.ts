@@ -1,6 +1,7 @@
 // Hosts that a test plays for a client, on a clock that it moves.
-import { fingerprint } from '@quorate/cluster/internal'
-import { createRandom } from '@quorate/core'
+import { StreamServer, fingerprint } from '@quorate/cluster/internal'
+import type { ServerStream, StreamHandler, StreamSender } from '@quorate/cluster/internal'
+import { ByteWriter, createRandom } from '@quorate/core'
 import type { ClientDialer, SendOutcome } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { pass } from '@quorate/test-support/time/outcome'
@@ -15,7 +16,7 @@ import { connect } from '../../src/index.ts'
 import type { ConnectOptions, KvClient } from '../../src/index.ts'
 import type { ClusterMap } from '../../src/routing/routes.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
-import { refusal } from './asked-router.ts'
+import { clientRecords, writeHostRecord } from '../../src/watch/records.ts'
 
 /** One shard on a and b; the address of a host is its name. */
 export const mapOf = (leader: string, known = ['a', 'b'], version = 1): ClusterMap => ({
@@ -26,6 +27,27 @@ export const mapOf = (leader: string, known = ['a', 'b'], version = 1): ClusterM
 
 /** A request that a host has got. */
 export type Request = RequestRecord & { readonly at: string; reply(reply: KvReply): void }
+
+/** A watch stream that tells every subscription to fetch its page, which the test then sees as a poll. */
+function announcingLargePages(stream: ServerStream): StreamHandler {
+  const unsent = new ByteWriter()
+  return {
+    onMessage(message) {
+      for (const record of clientRecords(message)) {
+        if (record.type !== 'subscribe') continue
+        const { shard, id, after: revision } = record
+        writeHostRecord(unsent, { type: 'fetch', shard, id, revision })
+        stream.notify()
+      }
+    },
+    pull() {
+      const message = unsent.view().slice()
+      unsent.reset()
+      return message
+    },
+    onClose() {},
+  }
+}
 
 /** The network of one client, and the hosts on it. */
 export class Hosts implements ClientDialer {
@@ -39,6 +61,12 @@ export class Hosts implements ClientDialer {
   map = mapOf('a')
   outcome: SendOutcome = 'queued'
   frames = 0
+  readonly #streams = new StreamServer<StreamSender>({
+    clock: this.clock,
+    random: createRandom(2),
+    mapVersion: () => this.map.version,
+    accept: announcingLargePages,
+  })
 
   readonly dial: ClientDialer['dial'] = async (address, handlers) => {
     this.dials.push({ address, atMs: this.clock.time })
@@ -59,8 +87,8 @@ export class Hosts implements ClientDialer {
         const read = readRequestRecord(record)
         const reply = (answer: KvReply): void => send((writer) => writer.reply(read.id, answer))
         if (read.id === FOLLOWS_RESHARDS) return
-        // These hosts play a release without watch streams.
-        if (read.request.kind === 'stream') reply(refusal('MALFORMED'))
+        if (read.request.kind === 'stream')
+          this.#streams.handle(read.request.payload, { connection: address, owner: '' }, reply)
         else this.requests.push({ ...read, at: address, reply })
       } else if (does !== 'nothing') send((writer) => writer.welcome(this.#welcome(address, does)))
       isGreeted = true

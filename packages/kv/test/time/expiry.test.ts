@@ -54,7 +54,7 @@ class Time {
 
 /** The leader of a shard whose log already has commands, of which none or all are applied. */
 class Leader {
-  readonly clock = new ManualClock()
+  readonly clock = new ManualClock(queueMicrotask)
   readonly time = new Time(this.clock)
   readonly machine: ReplicaMachine
   readonly session: number
@@ -98,8 +98,6 @@ class Leader {
       isCutOff: () => false,
       sampled: false,
       mapVersion: () => 1,
-      featureOf: () => 'lifetimes',
-      refusal: () => Promise.resolve(undefined),
     })
   }
 
@@ -243,7 +241,7 @@ test('commands go on while more keys expire during each commit than a command re
   leader.clock.advance(100)
   const results: unknown[] = []
   void leader.command(read('100/299')).then((result) => results.push(incremented(result)))
-  for (let commit = 0; commit < 4; commit++) {
+  for (let commit = 0; commit < 5; commit++) {
     leader.clock.advance(100)
     leader.apply()
     await settled()
@@ -510,7 +508,7 @@ test('a key that a fresh read has missed is not renewed behind a merge of expire
 test('a backup that begins before the time is known has what keys have left to live', async () => {
   const leader = new Leader({ 500: 2, 900: 1 }, { isKnown: false })
   leader.clock.advance(600)
-  const held = leader.admin({ op: 'capture', shard: 0 })
+  const held = leader.admin({ op: 'capture', shard: 0, cut: 1 })
   await settled()
   leader.apply()
   await settled()
@@ -523,7 +521,7 @@ test('a backup that begins before the time is known has what keys have left to l
 
 test('a state that was held before a restart is not taken for one that is held after it', async () => {
   const hold = async (leader: Leader): Promise<number> => {
-    const held = leader.admin({ op: 'capture', shard: 0 })
+    const held = leader.admin({ op: 'capture', shard: 0, cut: 1 })
     const { capture } = JSON.parse(decodeUtf8(await leader.done(held))) as HeldState
     return capture
   }

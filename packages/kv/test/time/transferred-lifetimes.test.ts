@@ -155,7 +155,6 @@ async function split(splitting: Splitting): Promise<{ endMs: number; steps: read
     aheadMs: (shard: 0 | 1) => delayed(() => (isOlder ? undefined : leadMs(shard))),
     commandBytesMax: 1_000,
     limitRate: async () => {},
-    refusesOutdated: async () => true,
     stalled: new StalledSplits(clock, 0),
     change: async () => {},
     isStopped: () => false,

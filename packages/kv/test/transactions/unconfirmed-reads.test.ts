@@ -95,8 +95,6 @@ test.each([
     isCutOff: () => false,
     sampled: false,
     mapVersion: () => 1,
-    featureOf: () => 'lifetimes',
-    refusal: () => Promise.resolve(undefined),
   })
   const level = { mode: 'lease', revisionMin: log.machine.revision + ahead } as const
   served.query(request(level, epoch), () => {})

@@ -5,20 +5,14 @@ import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { KvWatch } from '../../src/index.ts'
 import { meteredClient } from '../support/metered-client.ts'
-import { withoutStreams } from '../support/watch-streams.ts'
 
 const next = (watch: KvWatch) => outcomeOf(watch[Symbol.asyncIterator]().next())
 
-test.each(
-  [true, false].flatMap((hasStreams) =>
-    [['a'], ['a', 'without-replica']].map((ids) => ({ ids, hasStreams })),
-  ),
-)(
-  'idle watches on $ids share their requests and get a change without delay, with streams: $hasStreams',
-  async ({ ids, hasStreams }) => {
+test.each([{ ids: ['a'] }, { ids: ['a', 'without-replica'] }])(
+  'idle watches on $ids share their requests and get a change without delay',
+  async ({ ids }) => {
     const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
-    const { hosts, kv, stores, client, link } = await meteredClient(ids, { partitioner })
-    if (!hasStreams) stores.forEach(withoutStreams)
+    const { hosts, kv, client, link } = await meteredClient(ids, { partitioner })
     const watches = Array.from({ length: 100 }, (_, at) =>
       next((at % 2 ? kv : client).watch({ prefix: `${at}/` })),
     )
@@ -39,13 +33,10 @@ test.each(
 )
 
 test.each([
-  ['frozen', 'pushed', 5_000],
-  ['cut off', 'pushed', 8_000],
-  ['frozen', 'polled', 23_000],
-  ['cut off', 'polled', 16_000],
-])('a host that is %s is left by an idle %s watch within %i ms', async (fault, mode, withinMs) => {
-  const { hosts, kv, stores, client, link } = await meteredClient(['a', 'b', 'c'])
-  if (mode === 'polled') stores.forEach(withoutStreams)
+  ['frozen', 5_000],
+  ['cut off', 8_000],
+])('a host that is %s is left by an idle watch within %i ms', async (fault, withinMs) => {
+  const { hosts, kv, client, link } = await meteredClient(['a', 'b', 'c'])
   const [nearest = '', other = ''] = storeOf(kv).routes.route(0).members
   await hosts.run(kv.admin.transferLeader(0, other))
   const event = next(client.watch())

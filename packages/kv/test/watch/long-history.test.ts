@@ -8,7 +8,6 @@ import type { Change } from '../../src/machine/change.ts'
 import { changeHistory } from '../../src/machine/history.ts'
 import type { History } from '../../src/machine/history.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
-import { storeOf } from '../../src/create-kv.ts'
 import { Log, add, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 
 const MIB = 1_048_576
@@ -114,13 +113,13 @@ describe('a long history', () => {
   })
 
   test('is in the snapshots that have it, and refused there where it is out of order', async () => {
-    const log = new Log(shardMachine({ shard: 0, savesHistory: () => true }))
+    const log = new Log(shardMachine({ shard: 0, savesHistory: true }))
     const session = log.open()
     for (let seq = 1; seq <= 1_500; seq++) {
       log.run(session, seq, [put(`k${seq % 7}`, `${seq}`), add('n', 1), remove('gone')])
     }
     const image = await snapshotBytes(log.machine)
-    const restored = shardMachine({ shard: 0, savesHistory: () => true })
+    const restored = shardMachine({ shard: 0, savesHistory: true })
     await restored.restore(inChunks(image, 10_000))
     const plain = after(log.machine.history, 0).map((change) => ({ ...change, before: undefined }))
     expect(after(restored.history, 0)).toEqual(plain)
@@ -162,8 +161,6 @@ describe('a long history', () => {
       await cluster.kv('a').put('early/late', 'v')
       const hosts = [...cluster.ids]
       for (const id of hosts) {
-        const { features } = storeOf(cluster.kv(id))
-        await eventually(() => features.allHave('histories', hosts))
         await eventually(async () => cluster.kv(id).get('early/late', { consistency: 'local' }))
         await cluster.kv(id).replica(0)?.takeSnapshot()
       }

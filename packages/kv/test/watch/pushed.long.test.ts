@@ -6,7 +6,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { ReplicaSubscriptions } from '../../src/watch/host/replica-subscriptions.ts'
 import { meteredClient } from '../support/metered-client.ts'
-import { follow, withoutStreams } from '../support/watch-streams.ts'
+import { follow } from '../support/watch-streams.ts'
 
 const IDS = ['a', 'b', 'c']
 const onA = (shards: number) => ({ partitioner: hashRing({ members: ['a'], shards, replicas: 1 }) })
@@ -138,29 +138,6 @@ test('a lock waiter does not poll, and gets the lock when it is released', async
   await hosts.run(held?.release() as Promise<unknown>)
   await pass(hosts.clock, 100, 5)
   expect(waiter.state).toBe('done')
-})
-
-test('in a mixed cluster, a watch polls only while no upgraded replica is available', async () => {
-  const { hosts, kv, stores, client, link } = await meteredClient(IDS)
-  const members = storeOf(kv)
-    .routes.route(0)
-    .members.map((id) => stores.get(id) as typeof kv)
-  const subscribed = (): boolean[] => members.map((one) => storeOf(one).streams.memory.used > 0)
-  const upgrades = members.slice(0, 2).map(withoutStreams)
-  const { keys } = follow(client.watch())
-  const put = async (key: string, thenMs: number): Promise<void> => {
-    await hosts.run(kv.put(key, ''))
-    await pass(hosts.clock, thenMs, 250)
-    expect(keys.splice(0)).toEqual([key])
-  }
-  await pass(hosts.clock, 100, 10)
-  expect(subscribed()).toEqual([false, false, true])
-  link.frozen.add(members[2]?.host as string)
-  await put('polled', 5_000)
-  for (const upgrade of upgrades) upgrade()
-  await pass(hosts.clock, 40_000, 500)
-  await put('pushed', 1_000)
-  expect(subscribed()).toEqual([true, false, false])
 })
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)

@@ -9,20 +9,17 @@ import type { HostedKv } from '../../src/index.ts'
 import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { AskedRouter, ok, refusal } from '../support/asked-router.ts'
 import { Hosts } from '../support/played-hosts.ts'
-import { withoutStreams } from '../support/watch-streams.ts'
 
 const IDS = ['a', 'b', 'c'] as const
 
-test.each(
-  [
-    { role: 'follower', hibernateAfterMs: 0 },
-    { role: 'follower', hibernateAfterMs: 500 },
-    { role: 'leader', hibernateAfterMs: 0 },
-    { role: 'leader', hibernateAfterMs: 500 },
-  ].flatMap((row) => [true, false].map((hasStreams) => ({ ...row, hasStreams }))),
-)(
-  'a watch leaves a $role that is cut off, with hibernateAfterMs $hibernateAfterMs and streams: $hasStreams',
-  async ({ role, hibernateAfterMs, hasStreams }) => {
+test.each([
+  { role: 'follower', hibernateAfterMs: 0 },
+  { role: 'follower', hibernateAfterMs: 500 },
+  { role: 'leader', hibernateAfterMs: 0 },
+  { role: 'leader', hibernateAfterMs: 500 },
+])(
+  'a watch leaves a $role that is cut off, with hibernateAfterMs $hibernateAfterMs',
+  async ({ role, hibernateAfterMs }) => {
     const hosts = new StillHosts(...IDS)
     const { clock, network } = hosts
     const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, hibernateAfterMs })
@@ -30,13 +27,12 @@ test.each(
     for (const id of IDS) {
       const kv = await hosts.store(id, { consensus })
       stores.set(id, kv)
-      if (!hasStreams) withoutStreams(kv)
       await hosts.run(serveKv({ kv, listener: network.listener(id), advertise: id }))
     }
     const options = { addresses: IDS, dialer: network.dialer(), clock, random: createRandom(1) }
     const client = await hosts.run(connect(options))
     await hosts.run(client.put('first', 'v'))
-    // The client polls the first of the replicas.
+    // The client subscribes at the first of the replicas.
     const [nearest, other] = (await hosts.run(client.status())).shards[0]?.owners ?? []
     const writer = stores.get(other as string) as HostedKv
     const leader = (role === 'leader' ? nearest : other) as string
@@ -50,7 +46,7 @@ test.each(
     await pass(clock, 12_000, 50)
     expect(first.value?.value?.keyText()).toBe('k')
 
-    // Later polls do not wait there again.
+    // Later subscriptions do not wait there again.
     const second = outcomeOf(events.next())
     await hosts.run(writer.put('later', 'v'))
     await pass(clock, 200, 10)

@@ -8,7 +8,6 @@ import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { HostedKv } from '../../src/index.ts'
-import { withoutStreams } from '../support/watch-streams.ts'
 
 /** As for WebSockets. */
 const QUEUE_BYTES_MAX = 8_388_608
@@ -79,7 +78,7 @@ async function expectToCatchUp(
   expect(seen.toSorted()).toEqual(keys.toSorted())
 }
 
-describe.each([true, false])('with streams: %s', (hasStreams) => {
+describe('on a slow line', () => {
   test.each([
     { ids: ['a'], mbits: 1 },
     { ids: ['a', 'b', 'c'], mbits: 4 },
@@ -92,7 +91,6 @@ describe.each([true, false])('with streams: %s', (hasStreams) => {
     for (const id of ids) {
       const kv = await hosts.store(id, { partitioner, consensus })
       stores.push(kv)
-      if (!hasStreams) withoutStreams(kv)
       await hosts.run(serveKv({ kv, listener: onLine(network.listener(id)), advertise: id }))
     }
     const kv = stores[0] as HostedKv
@@ -129,8 +127,7 @@ describe.each([true, false])('with streams: %s', (hasStreams) => {
     }
     const options = { partitioner: hashRing({ members, shards: 16, replicas: 3 }), consensus }
     const kv = await hosts.store('a', options)
-    const stores = [kv, await hosts.store('b', options), await hosts.store('c', options)]
-    if (!hasStreams) stores.forEach(withoutStreams)
+    for (const id of ['b', 'c']) await hosts.store(id, options)
     return { hosts, kv, far: await hosts.store('far', options) }
   }
 

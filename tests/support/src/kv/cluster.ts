@@ -8,10 +8,7 @@ import type {
   Transport,
 } from '../../../../packages/core/src/index.ts'
 import {
-  ByteWriter,
-  QuorateError,
   createRandom,
-  encodeUtf8,
   noMetrics,
   silentLogger,
   systemClock,
@@ -30,17 +27,6 @@ import { memoryNetwork } from '../../../../packages/transport-memory/src/index.t
 import type { MemoryNetwork } from '../../../../packages/transport-memory/src/index.ts'
 import { connect, createKv, serveKv } from '../../../../packages/kv/src/index.ts'
 import type { HostedKv, KvClient, KvOptions, KvServer } from '../../../../packages/kv/src/index.ts'
-import { isUserRequest } from '../../../../packages/kv/src/protocol/request-checks.ts'
-import { decodeAdmin } from '../../../../packages/kv/src/protocol/admin.ts'
-import type { AdminRequest } from '../../../../packages/kv/src/protocol/admin.ts'
-import {
-  errorReply,
-  okReply,
-  readRequest,
-  writeReply,
-  writeRequest,
-} from '../../../../packages/kv/src/protocol/wire.ts'
-import type { KvRequest } from '../../../../packages/kv/src/protocol/wire.ts'
 import { eventually } from '../time/eventually.ts'
 
 type Fault = NonNullable<MemoryStorageOptions['fault']>
@@ -63,11 +49,6 @@ export interface ClusterOptions {
   readonly onReplica?: (host: string, event: string) => void
   /** Called once a host has handled another host's request, before it sends the response. */
   readonly onDone?: (host: string, request: Uint8Array) => void
-  /**
-   * Whether a host responds like one of the first release, which does not know its features, nor
-   * commands of a later release; asked each time.
-   */
-  readonly isFirstRelease?: (host: string) => boolean
   /** How far the date of a host's clock is off, in milliseconds; asked each time that it is read. */
   readonly wallOffsetMs?: (host: string) => number
   /** The monotonic clock of a host, given the real one; default that. */
@@ -242,17 +223,15 @@ class Cluster implements TestCluster {
   }
 
   #watched(id: string, host: Host): Host {
-    const { onReplica, onDone, isFirstRelease } = this.#options
-    if (onReplica === undefined && onDone === undefined && isFirstRelease === undefined) return host
+    const { onReplica, onDone } = this.#options
+    if (onReplica === undefined && onDone === undefined) return host
     return new Proxy(host, {
       get(target, name) {
-        if (name === 'serve' && (onDone !== undefined || isFirstRelease !== undefined)) {
+        if (name === 'serve' && onDone !== undefined) {
           return (...[service, handler]: Parameters<Host['serve']>) =>
             target.serve(service, async (request, from) => {
-              const read = isFirstRelease?.(id) === true ? asFirstRelease(request) : request
-              if (read === undefined) return responseToNewer(request)
-              const answer = await handler(read, from)
-              onDone?.(id, request)
+              const answer = await handler(request, from)
+              onDone(id, request)
               return answer
             })
         }
@@ -326,41 +305,4 @@ class Cluster implements TestCluster {
     this.network.heal()
     await this.close()
   }
-}
-
-/** A request as the first release understands it; `undefined`: not at all. */
-function asFirstRelease(bytes: Uint8Array): Uint8Array | undefined {
-  let request: KvRequest
-  try {
-    request = readRequest(bytes.subarray(4))
-  } catch {
-    // A request of another service.
-    return bytes
-  }
-  if (request.kind === 'watch') {
-    const writer = new ByteWriter(bytes.length)
-    writer.raw(bytes.subarray(0, 4))
-    writeRequest(writer, { ...request, epoch: 1, exact: false, before: false })
-    return writer.finish()
-  }
-  const isNewer =
-    request.kind === 'stream' ||
-    (request.kind === 'command' && request.payload[0] !== 1) ||
-    (request.kind === 'admin' && isNewerRequest(decodeAdmin(request.payload)))
-  return isNewer ? undefined : bytes
-}
-
-function isNewerRequest(request: AdminRequest): boolean {
-  return request.op === 'features' || isUserRequest(request)
-}
-
-/** The host has no features. It reports a supported version, because its peers would otherwise ignore it. */
-function responseToNewer(bytes: Uint8Array): Uint8Array {
-  const [request, writer] = [readRequest(bytes.subarray(4)), new ByteWriter(64)]
-  const reply =
-    request.kind === 'admin' && decodeAdmin(request.payload).op === 'features'
-      ? okReply(1, encodeUtf8('["version=0.8.0"]'))
-      : errorReply(1, new QuorateError('MALFORMED', 'it cannot be read'))
-  writeReply(writer, reply)
-  return writer.finish()
 }

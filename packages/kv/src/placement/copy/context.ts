@@ -17,7 +17,7 @@ const PAGE_BYTES = 245_760
 
 /** The tools of a copy. */
 export interface CopyContext extends TimeShiftContext {
-  /** Reads the source's feed of changed keys. Releases up to 0.2.0 refuse the request. */
+  /** Reads the source's feed of changed keys. Without a feed, the copy compares all keys after the seal. */
   readFeed?(request: FeedRequest, options: CallOptions): Promise<FeedPage>
   /** Most bytes of one command. */
   readonly commandBytesMax: number

@@ -18,10 +18,6 @@ import { hasMappedRange, isAsMapped, notAsMapped } from './ownership-checks.ts'
 export interface RangeTransferContext extends CopyContext {
   /** Called before the source stops serving the keys. */
   onYield?(): void
-  /** Whether every host refuses a `yield` that names an epoch which the shard has left behind. */
-  refusesOutdated(): Promise<boolean>
-  /** Whether every host knows the steps that abandon a split. */
-  canAbandon(): Promise<boolean>
   readonly stalled: StalledSplits
   change(command: ShardMapChange): Promise<void>
 }
@@ -102,7 +98,7 @@ class RangeTransfer {
     }
     stalled.forget(to)
     if (target.ownership.received === id) return 'handed'
-    // A release before 0.1.0 begins a merge unchecked, and no shard serves its keys once they are yielded.
+    // A merge that the receiver has begun must end even if it differs from the map: no shard serves yielded keys.
     const fits = target.ownership.incoming?.handover === id ? hasMappedRange : isAsMapped
     if (!fits(target.ownership, receiver)) throw notAsMapped(to)
     const plan = this.#plan(giver.epoch + 1, target.epoch, receiver.epoch + 1)
@@ -135,14 +131,12 @@ class RangeTransfer {
   }
 
   async #yield(next: number): Promise<number> {
-    const { router, refusesOutdated } = this.#context
+    const { router } = this.#context
     const { id, to } = this.#transfer
     if (!this.#isGiven) {
       const range = rangeBytes(rangeFromJson(this.#transfer))
       const given = { type: 'yield', handover: id, to, next, ...range } as const
-      // Replicas of the first 0.0.0 build apply it with any version, and all replicas must do the same.
-      const epoch = (await refusesOutdated()) ? next : undefined
-      await router.propose({ ...given, epoch }, router.routes.route(this.#from), CALL)
+      await router.propose({ ...given, epoch: next }, router.routes.route(this.#from), CALL)
     }
     const { outgoing } = (await this.#info(this.#from)).ownership
     if (outgoing?.handover !== id) throw new QuorateError('CONFLICT', 'the source kept the keys')
@@ -151,7 +145,7 @@ class RangeTransfer {
 
   /** Lets the giver keep the keys if only the receiver has been silent for too long; resolves with whether it keeps them. */
   async #keep(giver: ShardPlacement, source: ShardInfo | undefined): Promise<boolean> {
-    const { router, stalled, canAbandon } = this.#context
+    const { router, stalled } = this.#context
     const { id, to } = this.#transfer
     if (source === undefined) {
       stalled.forget(to)
@@ -161,7 +155,7 @@ class RangeTransfer {
     if (received === id) return true
     // It has yielded, or has missed an earlier transfer.
     if (!hasMappedRange(source.ownership, giver)) return false
-    if (!stalled.stalls(to) || !(await canAbandon())) return false
+    if (!stalled.stalls(to)) return false
     const next = epochAfterKeep(giver)
     const keep = { type: 'keep', handover: id, epoch: giver.epoch, next } as const
     await router.propose(keep, router.routes.route(this.#from), CALL)

@@ -74,12 +74,7 @@ export async function answerForGroup(
           changed: machine.nextExpiryMs <= timeMs ? machine.revision + 1 : machine.changed,
         })
       }
-      if (request.cut !== undefined)
-        return served.backups.whilePaused(request.cut, request.pauseMs ?? 0, timeoutMs, capture)
-      if (machine.transactions.steps === 0) return capture()
-      const message =
-        'this store has transactions across shards, which a backup by an older client could split; upgrade the client'
-      throw new QuorateError('NOT_SUPPORTED', message)
+      return served.backups.whilePaused(request.cut, request.pauseMs ?? 0, timeoutMs, capture)
     }
     case 'membership':
     case 'transfer':

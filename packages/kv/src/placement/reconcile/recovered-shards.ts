@@ -70,6 +70,6 @@ function unforgotten(
   const { ownership } = machine.info()
   const { owned, outgoing, incoming } = ownership
   if (outgoing === undefined || !hasMappedRange(ownership, held)) return undefined
-  // A release before 0.1.0 merges the keys back without this step, and `forget` would delete them then.
+  // A stored shard may have received the keys back without this step, and `forget` would delete them then.
   return incoming !== undefined || holds(owned, outgoing.start) ? undefined : outgoing.handover
 }

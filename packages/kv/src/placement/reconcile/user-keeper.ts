@@ -6,7 +6,6 @@ import {
   NO_CHANGE,
   decodeChangeResult,
   encodeChange,
-  notSupported,
   withMapHosts,
 } from '@quorate/cluster/internal'
 import type { AdminCallOptions, HostMark } from '@quorate/cluster/internal'
@@ -88,8 +87,6 @@ export class UserKeeper {
   #isWithdrawing = false
   /** A first user and hosts that join come one after the other: each host is asked to check its clients. */
   #arrivals: Promise<unknown> = Promise.resolve()
-  /** The replica of the map that no early 0.0.0 build opens any more. */
-  #sealed: Replica | undefined
   /** One change of the durable record at a time. */
   #lane: Promise<void> = Promise.resolve()
 
@@ -130,9 +127,6 @@ export class UserKeeper {
       return
     }
     access.turnOn()
-    this.#seal().catch((error: unknown) => {
-      this.#context.store.host.logger.warn({ error }, 'the map with its users has no snapshot yet')
-    })
     if (!this.#context.mark.exists) this.#promise().catch(() => {})
     if (access.version < users) this.#read().catch(() => {})
   }
@@ -175,23 +169,6 @@ export class UserKeeper {
   /** Resolves once it is durable that clients have to be checked, if this host's map has users. */
   async record(): Promise<void> {
     if (this.#context.placement().users !== undefined) await this.#promise()
-  }
-
-  /**
-   * Takes a snapshot of the map once it has users. Early 0.0.0 builds refuse to open it: from the log they would leave
-   * the users out, and have another map than the others from then on.
-   */
-  async #seal(): Promise<void> {
-    const held = this.#context.held()
-    if (held === undefined || this.#sealed === held.replica) return
-    if (held.machine.users.version === 0) return
-    this.#sealed = held.replica
-    try {
-      await held.replica.takeSnapshot()
-    } catch (error) {
-      this.#sealed = undefined
-      throw error
-    }
   }
 
   #turnOff(usersRemoved: number): void {
@@ -401,9 +378,11 @@ export class UserKeeper {
     try {
       await this.#context.ask(host, { op: 'users-seen', version: 0, after }, PROMISE_TIMEOUT_MS)
     } catch (error) {
-      const isSilent =
-        !isQuorateError(error, 'MALFORMED') && !isQuorateError(error, 'NOT_SUPPORTED')
-      throw notSupported({ host, isSilent })
+      const message = `host ${host} has not promised yet to check its clients: start it, or remove it from the store`
+      throw new QuorateError('NOT_SUPPORTED', message, {
+        retryable: !isQuorateError(error, 'NOT_SUPPORTED'),
+        details: { host },
+      })
     }
   }
 
@@ -433,7 +412,6 @@ export class UserKeeper {
     // Where the map has no majority, hosts that have the users still answer each other.
     if (version === 0 || (wasOn && access.version >= version)) return { wasOn }
     await fetch(timeoutMs)
-    await this.#seal()
     // Without users, the map that was just confirmed has turned the checks off. The first answer may have been
     // on its way already.
     for (let reads = 0; reads < 2 && access.isOn && access.version < version; reads++) {

@@ -1,4 +1,4 @@
-// The write path of one replica: checks features, locks, epoch and quota, assigns the log time, and proposes.
+// The write path of one replica: checks limits, locks, epoch and quota, assigns the log time, and proposes.
 import { pausedError } from '@quorate/cluster/internal'
 import type { WritePause } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
@@ -17,9 +17,9 @@ import type { ProposalBatcher } from '../proposal-batcher.ts'
 import { lockedError } from '../transaction-gate.ts'
 import type { TransactionGate } from '../transaction-gate.ts'
 import { waitsForPause } from '../write-pause.ts'
+import { checkCommandLimits } from './command-limits.ts'
 import type { ShardReplicaContext } from './context.ts'
 import type { Expiry } from './expiry.ts'
-import { requireFeature } from './feature-gate.ts'
 import { Replies } from './replies.ts'
 
 /** After this long, a command no longer waits for keys that have expired since it arrived. */
@@ -59,16 +59,10 @@ export class ShardCommands {
   }
 
   submit(payload: Uint8Array, call: CommandCall, nowMs?: number): void {
-    const { gate } = this.#context
-    const needed = hasNewerVersion(payload) ? this.#context.featureOf(payload) : undefined
-    if (needed === undefined && gate.isOpen) return this.#assignTime(payload, call, nowMs)
-    requireFeature(
-      this.#context,
-      needed,
-      call.timeoutMs,
-      () => gate.admit(payload, (admitted) => this.#onAdmitted(admitted, call), !call.isBatched),
-      (error) => this.#replies.refuse(call.respond, error),
-    )
+    const { gate, commandBytesMax = Number.POSITIVE_INFINITY } = this.#context
+    if (hasNewerVersion(payload)) checkCommandLimits(payload, commandBytesMax)
+    else if (gate.isOpen) return this.#assignTime(payload, call, nowMs)
+    gate.admit(payload, (admitted) => this.#onAdmitted(admitted, call), !call.isBatched)
   }
 
   /** Like {@link ShardCommands.submit}, when no caller is left to catch the refusal of a command. */

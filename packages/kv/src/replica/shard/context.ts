@@ -1,9 +1,8 @@
 // The dependencies that all request handlers of one replica share.
 import type { ClusterTime, RestoreRegister } from '@quorate/cluster/internal'
-import type { Clock, NodeId, QuorateError, Replica } from '@quorate/core'
+import type { Clock, NodeId, Replica } from '@quorate/core'
 import type { ReplicaMachine } from '../../machine/shard-machine.ts'
 import type { KvReply, KvRequest } from '../../protocol/wire.ts'
-import type { Feature } from '../features.ts'
 import type { Quota } from '../quota.ts'
 
 /** What a shard's replica needs from its store. */
@@ -29,10 +28,4 @@ export interface ShardReplicaContext {
   mapVersion(): number
   /** Reports that a request waits for the locks of a prepared transaction. */
   readonly onBlocked?: ((id: string) => void) | undefined
-  /** Whether all hosts can apply log entries with several commands. Default: no. */
-  mayBatch?(): boolean
-  /** The feature that a command of a newer version needs; throws if it is over a limit. */
-  featureOf(payload: Uint8Array): Feature
-  /** Why a command that needs a feature cannot be proposed; `undefined`: it can. */
-  refusal(feature: Feature, timeoutMs: number): Promise<QuorateError | undefined>
 }

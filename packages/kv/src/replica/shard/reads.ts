@@ -79,8 +79,7 @@ export class ShardReads {
     this.#context.stats.count('query', request.payload)
     if (request.epoch < this.#context.machine.epoch) return this.#replies.wrongEpoch(respond)
     const query = isTransactionQuery(request.payload) ? decodeQuery(request.payload) : undefined
-    if (query?.type === 'reserve')
-      return this.#context.reservations.handle(query, request.timeoutMs, respond)
+    if (query?.type === 'reserve') return this.#context.reservations.handle(query, respond)
     if (query !== undefined && 'cut' in query && query.cut > 0)
       respond = this.#context.backups.resumeAfter(query.cut, respond)
     if (mode === 'follower') return this.#followerQuery(request, respond)

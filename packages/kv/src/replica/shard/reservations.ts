@@ -5,7 +5,6 @@ import type { Respond } from '../../protocol/wire.ts'
 import { lockedError } from '../transaction-gate.ts'
 import type { TransactionGate } from '../transaction-gate.ts'
 import type { ShardReplicaContext } from './context.ts'
-import { requireFeature } from './feature-gate.ts'
 import { Replies } from './replies.ts'
 
 type Reserve = KvQuery & { readonly type: 'reserve' }
@@ -25,17 +24,7 @@ export class ShardReservations {
     this.#replies = new Replies(context)
   }
 
-  handle(query: Reserve, timeoutMs: number, respond: Respond): void {
-    requireFeature(
-      this.#context,
-      'transactions',
-      timeoutMs,
-      () => this.#reserve(query, respond),
-      (error) => this.#replies.refuse(respond, error),
-    )
-  }
-
-  #reserve({ id, action, footprint, waitedMs }: Reserve, respond: Respond): void {
+  handle({ id, action, footprint, waitedMs }: Reserve, respond: Respond): void {
     if (this.#context.replica.consensus().role !== 'leader') return this.#replies.notLeader(respond)
     const { queue } = this.#context.gate
     const finish = (isGranted: boolean): void => {

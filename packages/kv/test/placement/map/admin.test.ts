@@ -253,7 +253,7 @@ describe('a request', () => {
     { op: 'membership', shard: 0, voters: ['a'], learners: [], version: 0 },
     { op: 'transfer', shard: 0, to: 'a' },
     { op: 'fence', shard: 0, epoch: 2 },
-    { op: 'capture', shard: 0, start: '61' },
+    { op: 'capture', shard: 0, cut: 1, start: '61' },
     { op: 'captured', shard: 0, capture: 1, range: { start: '' } },
     { op: 'mark', shard: 0 },
     { op: 'digest', shard: 0, revision: 1 },

@@ -37,7 +37,6 @@ class Split {
   )
   readonly silent = new Set([1])
   nowMs = 0
-  canAbandon = true
   isMapDown = false
   map: ShardMap = {
     version: 1,
@@ -84,8 +83,6 @@ class Split {
       aheadMs: () => Promise.resolve(0),
       commandBytesMax: 1_000,
       limitRate: async () => {},
-      refusesOutdated: async () => true,
-      canAbandon: async () => this.canAbandon,
       stalled: this.#stalled,
       change: async (command) => this.change(command),
       isStopped: () => false,
@@ -183,12 +180,6 @@ describe('a split whose new shard is silent', () => {
     split.silent.add(1).delete(0)
     for (const at of [1_000, 1_099]) expect(await split.attempt(at)).toBe('1 is silent')
     expect(await split.attempt(1_100)).toBe('ended')
-  })
-
-  test('waits while a host does not know the steps', async () => {
-    const split = Object.assign(new Split(), { canAbandon: false })
-    for (const at of [0, 1_000]) expect(await split.attempt(at)).toBe('1 is silent')
-    expect(split.machines[0]?.epoch).toBe(1)
   })
 
   test.each([true, false])(

@@ -168,7 +168,7 @@ describe('the leader of a shard', () => {
   })
 
   test('refuses a backup capture without a quorum', async () => {
-    const held = leaderWith().ask({ op: 'capture', shard: 0 })
+    const held = leaderWith().ask({ op: 'capture', shard: 0, cut: 1 })
     await expect(held).rejects.toMatchObject({ code: 'NO_QUORUM' })
   })
 })

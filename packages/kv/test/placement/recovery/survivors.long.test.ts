@@ -51,8 +51,6 @@ class Shards {
     },
     commandBytesMax: 1_000,
     limitRate: async () => {},
-    refusesOutdated: async () => true,
-    canAbandon: async () => true,
     stalled: { forget: () => {}, stalls: () => true },
     change: async (command: ShardMapChange) => this.#change(command),
     isStopped: () => false,

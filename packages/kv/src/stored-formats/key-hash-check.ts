@@ -1,4 +1,5 @@
 // Detects a changed key hash from the stored keys, for data of release 0.1.0, which has no checksum of the hash.
+// `tests/integration/test/upgrade` opens such data.
 import type { Partitioner } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../key.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'

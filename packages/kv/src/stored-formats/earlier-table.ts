@@ -1,5 +1,5 @@
-// Computes the table that a program's calls of `with()` gave up to release 0.3.0. `compat/table-history.ts` of
-// `@quorate/ring` records the calls.
+// Computes the table that a program's calls of `with()` gave up to release 0.3.0, for the stores that it created.
+// `@quorate/ring` records the calls. `tests/integration/test/upgrade` opens such data.
 import { isQuorateError } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'

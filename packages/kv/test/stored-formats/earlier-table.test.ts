@@ -8,7 +8,7 @@ import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, test } from 'vitest'
 import { createKv } from '../../src/index.ts'
-import { earlierTable } from '../../src/compat/earlier-table.ts'
+import { earlierTable } from '../../src/stored-formats/earlier-table.ts'
 
 const members = ['a', 'b', 'c', 'd']
 

@@ -1,4 +1,5 @@
 // Reads a shard in the format of release 0.1.0, B+tree pages in numbered records, for its migration.
+// `test/disk/testdata/shard-0.1.0.json.gz` is such a shard.
 import { ByteReader, QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
 import { PAGES_FORMAT } from '@quorate/runtime/internal'
