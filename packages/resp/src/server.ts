@@ -16,7 +16,8 @@ import {
   responseBudget,
   temporaryListenError,
 } from '@quorate/core/internal'
-import { kvLimits, serviceAccess } from '@quorate/kv'
+import { kvLimits } from '@quorate/kv'
+import { serviceAccess } from '@quorate/kv/internal'
 import type { Consistency, KvView } from '@quorate/kv'
 import { certificateGate, requiresCertificate } from './certificate-gate.ts'
 import { checkKey } from './certificate-key.ts'

@@ -2,7 +2,7 @@
 // store that this process only has a client of checks them itself.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { HostedKv, KvAccess, KvCaller, KvNeed, KvRight, KvView } from '@quorate/kv'
-import { keyNeed, prefixNeed } from '@quorate/kv'
+import { keyNeed, prefixNeed } from '@quorate/kv/internal'
 import { keysOf } from './commands/command.ts'
 import type { CommandShape, DataCommand } from './commands/command.ts'
 import type { Arguments } from './protocol/requests.ts'

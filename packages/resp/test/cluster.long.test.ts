@@ -1,5 +1,5 @@
 // Clients of clusters get to know all hosts from one, share them, and go on without one that has stopped.
-import { serviceAccess } from '@quorate/kv'
+import { serviceAccess } from '@quorate/kv/internal'
 import { redisSlot, redisSlotHash } from '@quorate/ring'
 import { Cluster } from 'ioredis'
 import { createCluster } from 'redis'

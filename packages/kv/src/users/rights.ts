@@ -38,17 +38,6 @@ export interface KvNeed extends KeyRange {
 
 /**
  * Describes a required permission on one key, for `kv.access.refusal`.
- *
- * @example
- * ```ts
- * import { keyNeed, type HostedKv, type KvCaller } from '@quorate/kv'
- *
- * declare const kv: HostedKv, caller: KvCaller
- *
- * const need = keyNeed('read', Buffer.from('orders/17'))
- * const refusal = kv.access.refusal(caller, 'get', [need])
- * if (refusal) throw refusal
- * ```
  */
 export function keyNeed(right: KvRight, key: KvKey): KvNeed {
   const start = rawKey(bytesOfKey(flatKey(key)))
@@ -57,17 +46,6 @@ export function keyNeed(right: KvRight, key: KvKey): KvNeed {
 
 /**
  * Describes a required permission on a key range, for `kv.access.refusal`.
- *
- * @example
- * ```ts
- * import { rangeNeed, type HostedKv, type KvCaller } from '@quorate/kv'
- *
- * declare const kv: HostedKv, caller: KvCaller
- *
- * const need = rangeNeed('read', Buffer.from('a'), Buffer.from('n'))
- * const refusal = kv.access.refusal(caller, 'scan', [need])
- * if (refusal) throw refusal
- * ```
  *
  * @param start Inclusive lower bound.
  * @param end Exclusive upper bound; empty for no bound.
@@ -79,17 +57,6 @@ export function rangeNeed(right: KvRight, start: KvKey, end: KvKey): KvNeed {
 
 /**
  * Describes a required permission on all keys with a prefix, for `kv.access.refusal`.
- *
- * @example
- * ```ts
- * import { prefixNeed, type HostedKv, type KvCaller } from '@quorate/kv'
- *
- * declare const kv: HostedKv, caller: KvCaller
- *
- * const need = prefixNeed('write', Buffer.from('orders/'))
- * const refusal = kv.access.refusal(caller, 'import', [need])
- * if (refusal) throw refusal
- * ```
  */
 export function prefixNeed(right: KvRight, prefix: KvKey): KvNeed {
   return rangeNeed(right, flatPrefix(prefix), prefixEnd(prefix))

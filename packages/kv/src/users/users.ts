@@ -141,13 +141,6 @@ function areTimes({ createdMs, expiresMs }: Partial<KvToken>): boolean {
 /**
  * Validates a user name.
  *
- * @example
- * ```ts
- * import { checkUserName } from '@quorate/kv'
- *
- * checkUserName('billing@shop.example')
- * ```
- *
  * @throws `INVALID_ARGUMENT` unless the name has 1 to 64 characters of `A-Z a-z 0-9 . _ @ -`, and
  * begins with a letter or digit.
  */

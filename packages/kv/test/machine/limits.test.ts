@@ -1,7 +1,8 @@
 // The limits of a shard, on both sides of each: all replicas of all releases have to draw them at the same place.
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
-import { kvLimits, shardMachine } from '../../src/index.ts'
+import { kvLimits } from '../../src/index.ts'
+import { shardMachine } from '../../src/machine/shard-machine.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { KvCommand, Op } from '../../src/machine/command.ts'
 import { decodeAnswer, encodeQuery, timedQuery } from '../../src/machine/query.ts'

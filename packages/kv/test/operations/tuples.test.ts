@@ -5,14 +5,8 @@ import { describe, expect, test } from 'vitest'
 import { encodeUtf8, flatKey } from '@quorate/core'
 import { compareBytes } from '@quorate/core/internal'
 import { rangeTable } from '@quorate/ring'
-import {
-  inspectBackup,
-  jsonCodec,
-  keyNeed,
-  keyParts,
-  prefixNeed,
-  rangeNeed,
-} from '../../src/index.ts'
+import { inspectBackup, jsonCodec, keyParts } from '../../src/index.ts'
+import { keyNeed, prefixNeed, rangeNeed } from '../../src/users/rights.ts'
 import type { KeyPart, KvEntry } from '../../src/index.ts'
 import { openBank } from '../support/bank.ts'
 import { TwoShards } from '../support/served-shards.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { BlobsOptions } from '@quorate/blobs'
 import { defined } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
-import { serviceAccess } from '@quorate/kv'
+import { serviceAccess } from '@quorate/kv/internal'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 

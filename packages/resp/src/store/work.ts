@@ -1,7 +1,8 @@
 // The units in which commands reach the store: a call, an atomic unit of calls, and a run of units in order.
 import type { CallOptions, Clock, FairPool, Logger } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
-import type { Consistency, HostedKv, KvView, ServiceAccess } from '@quorate/kv'
+import type { Consistency, HostedKv, KvView } from '@quorate/kv'
+import type { ServiceAccess } from '@quorate/kv/internal'
 import type { DataCommand } from '../commands/command.ts'
 import type { Failure, Reply, noList } from '../protocol/replies.ts'
 import type { Arguments } from '../protocol/requests.ts'

@@ -1,6 +1,6 @@
 // user and token: the users of a cluster, what they may do, and what machines sign in with.
 import type { Command } from 'commander'
-import { checkUserName } from '@quorate/kv'
+import { checkUserName } from '@quorate/kv/internal'
 import type {
   KvClient,
   KvGrant,

@@ -2,7 +2,7 @@
 import type { HostedBlobs } from '@quorate/blobs'
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { KvNeed, KvRight } from '@quorate/kv'
-import { keyNeed, prefixNeed } from '@quorate/kv'
+import { keyNeed, prefixNeed } from '@quorate/kv/internal'
 import type { Call } from './call.ts'
 
 const PREFIX = 'quorate.blob/'

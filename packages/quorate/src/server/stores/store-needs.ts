@@ -1,7 +1,7 @@
 // A custom store has the permissions of the key `quorate.store/NAME/`. The slash keeps `seats` apart from `seats2`.
 import type { StoreAction, StoreAdminAction, StoreRecordAction } from '@quorate/cluster'
 import { encodeUtf8 } from '@quorate/core'
-import { keyNeed } from '@quorate/kv'
+import { keyNeed } from '@quorate/kv/internal'
 import type { KvNeed } from '@quorate/kv'
 
 /** The permissions for an action. Every user may list the stores. */

@@ -2,7 +2,7 @@
 import type { Connection } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import type { KvNeed, KvRight } from '@quorate/kv'
-import { keyNeed } from '@quorate/kv'
+import { keyNeed } from '@quorate/kv/internal'
 import type { LogAction } from '@quorate/log'
 import { ConnectionAccess } from '../permissions/connection-access.ts'
 
