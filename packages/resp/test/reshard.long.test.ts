@@ -16,7 +16,7 @@ test('plain and cluster clients lose no increment and no key of a scan, and slot
   await plain.mset(KEYS.flatMap((key) => [key, '0']))
   let [cursor, scanned] = await plain.scan('0', 'COUNT', 20)
 
-  await kv.admin.reshard?.(14)
+  await kv.admin.reshard(14)
   let rounds = 0
   do {
     rounds++

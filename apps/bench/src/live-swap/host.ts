@@ -62,7 +62,7 @@ export class Orders {
     const timer = setInterval(() => loads.push(this.load(perSecond, 1)), 1_000)
     await sleep(200)
     const began = performance.now()
-    await this.#kv.admin.setConsensus?.(next)
+    await this.#kv.admin.setConsensus(next)
     for (let now; now?.algorithm !== next || now.pending > 0; now = await progress())
       await sleep(20)
     const durationMs = performance.now() - began

@@ -149,7 +149,7 @@ export class Orders {
   }
 
   async reshard(shards: number): Promise<void> {
-    await this.#store.kv.admin.reshard!(shards, { store: this.#definition.name })
+    await this.#store.kv.admin.reshard(shards, { store: this.#definition.name })
   }
 
   /** With the default timeouts, like `restore`, because an operator would meet those. */

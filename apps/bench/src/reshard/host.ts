@@ -86,7 +86,7 @@ export class Orders {
     const timer = setInterval(() => loads.push(this.load(perSecond, 1)), 1_000)
     await sleep(LOOK_MS)
     const began = performance.now()
-    await admin.reshard?.(SHARDS.to, { ...SLOW, store: this.#hasRecords ? rows.name : undefined })
+    await admin.reshard(SHARDS.to, { ...SLOW, store: this.#hasRecords ? rows.name : undefined })
     while (!(await this.#isComplete())) {
       for (const [id, bytes] of await this.#usage())
         peakRatio = Math.max(peakRatio, bytes / before.get(id)!)

@@ -137,7 +137,7 @@ test('writes during a rolling migration and a reshard raise no alarm', () => {
       await start(id)
       await write(id)
     }
-    await on('a').cluster.admin.reshard!(2, { store: 'counters' })
+    await on('a').cluster.admin.reshard(2, { store: 'counters' })
     await write('a')
     await eventually(() => expect(on('a').part.shards).toBe(2))
     await write('b')

@@ -41,7 +41,7 @@ test('records on disk exceed the quota, and can still be resharded and restored'
   run(['a', 'b', 'c'], async (world) => {
     const { cluster } = world.on('a')
     await fill(world, 'write')
-    await cluster.admin.reshard!(4, { store: 'files', ...PATIENT })
+    await cluster.admin.reshard(4, { store: 'files', ...PATIENT })
     await world.eventually(async () => {
       const { reshards = [] } = await cluster.admin.placement(PATIENT)
       assert.equal(reshards[0]?.floors.length, reshards[0]?.steps)

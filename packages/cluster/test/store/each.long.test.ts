@@ -143,7 +143,7 @@ test('a loop that ends early reads one small page, and its cursor resumes after 
     expect([first.cursor, runs.length]).toEqual(['t/1005', 128])
     const open = remote.each(SLOW).over(0)
     await open.next()
-    await on('a').cluster.admin.reshard!(5, { store: 'tenants', ...SLOW })
+    await on('a').cluster.admin.reshard(5, { store: 'tenants', ...SLOW })
     await eventually(async () => expect((await status('a'))!.reshard).toBeUndefined())
     sim.crash('a')
     expect(await all(open)).toEqual(entriesOf(keys).slice(1))

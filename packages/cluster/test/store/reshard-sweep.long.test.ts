@@ -74,7 +74,7 @@ class Schedule {
     const others = [() => this.#swap(), () => this.#replaceHost(), takeBackup]
     for (let round = 0; round < 2; round++) {
       await world.eventually(() =>
-        this.#cluster.admin.reshard!(this.#pick(COUNTS), { store: 'journals' }),
+        this.#cluster.admin.reshard(this.#pick(COUNTS), { store: 'journals' }),
       )
       const beside = others.splice(this.#random.below(others.length), round === 0 ? 1 : 0)
       await Promise.all([
@@ -157,7 +157,7 @@ class Schedule {
   }
 
   #swap(): Promise<void> {
-    return this.#cluster.admin.setConsensus!(this.#otherAlgorithm, PATIENT)
+    return this.#cluster.admin.setConsensus(this.#otherAlgorithm, PATIENT)
   }
 
   async #replaceHost(): Promise<void> {

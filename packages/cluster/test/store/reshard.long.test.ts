@@ -270,7 +270,7 @@ test('a pause stops between steps, where calls, listings, timers and backups wor
     const { timers, records } = gatewayOf(part)
     await fill(part)
     await Promise.all(KEYS.map((key) => part.key(key).remind(3_600_000)))
-    await cluster.admin.reshard!(8, STORE)
+    await cluster.admin.reshard(8, STORE)
     await untilStep(world, 1)
     await cluster.admin.pause()
     await world.pass(5_000)
@@ -290,7 +290,7 @@ test('a pause stops between steps, where calls, listings, timers and backups wor
     expect((await records({ op: 'get', key: KEYS[0]! }, 10_000)).document).toMatchObject({
       key: KEYS[0],
     })
-    await expect(cluster.admin.reshard!(3, STORE)).rejects.toThrow('to 8 shards is still running')
+    await expect(cluster.admin.reshard(3, STORE)).rejects.toThrow('to 8 shards is still running')
     const backup = await backupOf(cluster)
     await expect(cluster.restore(backup, { overwrite: true })).rejects.toThrow('is being resharded')
     await cluster.admin.resume()
@@ -343,7 +343,7 @@ test('an export that reshards overtake has every record once, whenever it began'
     }
     for (const shards of [8, 3, 1, 24]) {
       await begin()
-      await cluster.admin.reshard!(shards, { store: 'journals' })
+      await cluster.admin.reshard(shards, { store: 'journals' })
       for (let seen = part.shards; seen !== shards; await world.pass(20)) {
         if (seen === part.shards) continue
         seen = part.shards
@@ -440,7 +440,7 @@ test('a new leader of the map completes a step that has sealed, although moves a
         .find(({ group }) => group.endsWith('-map'))!.group,
     )!
     const other = on(driver === 'a' ? 'b' : 'a')
-    await other.cluster.admin.reshard!(8, STORE)
+    await other.cluster.admin.reshard(8, STORE)
     while (stagesOf(other.part).length < 12 || !gatewayOf(other.part).layouts?.serving[0])
       await pass(10)
     await other.cluster.admin.pause()
@@ -545,7 +545,7 @@ test('a step that a forced recovery has undone is repeated and reported', () => 
       const { on, sim, start, eventually } = world
       await fill(on('a').part)
       await on('a').cluster.admin.pause()
-      await on('a').cluster.admin.reshard!(8, STORE)
+      await on('a').cluster.admin.reshard(8, STORE)
       // As if the map had survived with a step that the shards have missed.
       const { id } = (await on('a').cluster.admin.placement()).reshards![0]!
       const map = on('a')
@@ -591,19 +591,19 @@ test('a reshard is refused while a host is down or a migration is running', () =
     async (world) => {
       const { on, sim, start, pass } = world
       const { admin } = on('a').cluster
-      await expect(admin.reshard!(8, STORE)).rejects.toThrow(/never been called|no custom store/)
+      await expect(admin.reshard(8, STORE)).rejects.toThrow(/never been called|no custom store/)
       await fill(on('a').part)
-      await admin.reshard!(4, STORE)
-      await expect(admin.reshard!(0, STORE)).rejects.toThrow('from 1 to 4096')
-      await expect(admin.reshard!(8, { stores: 'journals' } as never)).rejects.toThrow('stores')
-      await expect(admin.reshard!(8)).rejects.toThrow('no keys: name one of the stores journals')
+      await admin.reshard(4, STORE)
+      await expect(admin.reshard(0, STORE)).rejects.toThrow('from 1 to 4096')
+      await expect(admin.reshard(8, { stores: 'journals' } as never)).rejects.toThrow('stores')
+      await expect(admin.reshard(8)).rejects.toThrow('no keys: name one of the stores journals')
       sim.crash('c')
       await pass(1_500)
-      await expect(admin.reshard!(8, STORE)).rejects.toThrow('host c does not respond')
+      await expect(admin.reshard(8, STORE)).rejects.toThrow('host c does not respond')
       versions['c'] = 2
       await start('c')
       await pass(3_000)
-      await expect(admin.reshard!(8, STORE)).rejects.toThrow('a migration is running')
+      await expect(admin.reshard(8, STORE)).rejects.toThrow('a migration is running')
       sim.crash('c')
       versions['c'] = 1
       await start('c')

@@ -158,7 +158,7 @@ test('a failed task keeps its receipt through a restore and a reshard, until it 
       yield* chunks
     }
     await cluster.restore(backup, { overwrite: true })
-    for (const store of ['orders', 'accounts']) await cluster.admin.reshard!(4, { store })
+    for (const store of ['orders', 'accounts']) await cluster.admin.reshard(4, { store })
     await passDays(world)
     mail.isUp = true
     await storeAdmin(part.orders).retryFailures({ all: true })

@@ -90,7 +90,7 @@ export async function reshard(
   host = 'a',
 ): Promise<void> {
   const { cluster } = on(host)
-  await cluster.admin.reshard!(shards, { store: 'journals', ...PATIENT })
+  await cluster.admin.reshard(shards, { store: 'journals', ...PATIENT })
   const isRunning = async (): Promise<boolean> =>
     (await cluster.admin.placement(PATIENT)).reshards!.some(
       ({ floors, steps }) => floors.length < steps,

@@ -124,7 +124,7 @@ describe.each(['on a host', 'over a connection'])('a user %s', (way) => {
     }
     const options = { overwrite: true, confirm: () => (isConfirmed = true) }
     await expect(storeOf('root').restore(failing, options)).rejects.toThrow('interrupted')
-    const abandon = ({ admin }: KvUserStore): unknown => admin.abandonRestore?.()
+    const abandon = ({ admin }: KvUserStore): unknown => admin.abandonRestore()
     expect(await isRefused(abandon, storeOf('admin'))).toBe(true)
     expect(await abandon(storeOf('root'))).toBe(true)
   })

@@ -159,7 +159,7 @@ test.each(['aborted', 'killed and repeated'])(
     if (how === 'aborted') abort.abort()
     else await all.run(client.close().then(() => kv.restore(source, options)))
     expect(await all.run(failure)).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-    expect(await all.run(kv.admin.abandonRestore!())).toBe(how === 'aborted')
+    expect(await all.run(kv.admin.abandonRestore())).toBe(how === 'aborted')
     await all.run(kv.put('k', 'newer'))
     await all.run(new Promise((resolve) => handle(late, resolve)))
     expect((await all.run(kv.get('k')))?.text()).toBe('newer')

@@ -17,7 +17,7 @@ async function start(all: Clusters, id: string, shards: number, value?: string):
 }
 
 async function reshard(all: Clusters, kv: HostedKv, shards: number): Promise<void> {
-  await all.run(Promise.resolve(kv.admin.reshard?.(shards)))
+  await all.run(kv.admin.reshard(shards))
 }
 
 async function untilResharded(all: Clusters, kv: HostedKv): Promise<void> {

@@ -25,7 +25,7 @@ async function started(options?: StoreOptions, others: readonly string[] = []) {
       ),
     ),
   ]
-  const set = (name: string) => run(on('a').kv.admin.setConsensus!(name))
+  const set = (name: string) => run(on('a').kv.admin.setConsensus(name))
   async function until(check: () => boolean | Promise<boolean>): Promise<void> {
     for (let step = 0; !(await check()); step++) {
       if (step === 400) throw new Error(`not reached: ${JSON.stringify(await progress())}`)
@@ -127,7 +127,7 @@ it('is refused with the name of a host that is down or lacks the algorithm, and 
   })
   await set('raft')
   expect(await run(on('a').kv.admin.placement())).not.toHaveProperty('consensus')
-  expect(on('a').kv.identity!.status()).not.toHaveProperty('algorithms')
+  expect(on('a').kv.identity.status()).not.toHaveProperty('algorithms')
   expect(running(['a', 'b'])).toEqual(['raft'])
 })
 
@@ -197,7 +197,7 @@ it('a host without the algorithm stops when it learns of the change only after i
   disks.delete('c')
   const { kv } = await start('c', { consensus: raft({ commitZones: 2 }), rejoin: true })
   for (const id of ['a', 'b']) await start(id)
-  expect((await run(kv.identity!.refused)).message).toContain('switchable(raft(), paxos())')
+  expect((await run(kv.identity.refused)).message).toContain('switchable(raft(), paxos())')
 })
 
 it('a host with rejoin does not count as empty, so its empty peers create no store', async () => {
@@ -210,8 +210,8 @@ it('a host with rejoin does not count as empty, so its empty peers create no sto
 
 it('a host with rejoin records that without a peer, and keeps it after a restart', async () => {
   const { run, start } = manualStores(members)
-  expect(await run((await start('c', { rejoin: true })).kv.identity!.decided)).toBe('rejoin')
-  expect((await start('c')).kv.identity!.status().state).toBe('joining')
+  expect(await run((await start('c', { rejoin: true })).kv.identity.decided)).toBe('rejoin')
+  expect((await start('c')).kv.identity.status().state).toBe('joining')
 })
 
 it('a host that rejoins with the new algorithm waits for its peers, also after a restart', async () => {
@@ -220,11 +220,11 @@ it('a host that rejoins with the new algorithm waits for its peers, also after a
   await change('paxos')
   await run(Promise.all(members.map((id) => on(id).close())))
   disks.delete('c')
-  await run((await start('c', options)).kv.identity!.decided)
-  await run((await start('c', options)).kv.identity!.decided)
+  await run((await start('c', options)).kv.identity.decided)
+  await run((await start('c', options)).kv.identity.decided)
   for (const id of ['a', 'b']) await start(id)
   await run(on('c').ready())
-  expect(await on('c').kv.identity!.decided).toBe('rejoin')
+  expect(await on('c').kv.identity.decided).toBe('rejoin')
   await settled('paxos')
 })
 

@@ -99,7 +99,7 @@ describe('openStore', () => {
     await first.kv.put('greeting', 'hello')
     const table = join(data, 'a.hosts.json')
     const outdated = await readFile(table)
-    await first.kv.admin.setConsensus?.('paxos')
+    await first.kv.admin.setConsensus('paxos')
     await expect
       .poll(async () => (await first.kv.status()).consensus, { timeout: 30_000 })
       .toMatchObject({ algorithm: 'paxos', pending: 0 })

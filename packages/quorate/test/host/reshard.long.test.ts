@@ -42,7 +42,7 @@ function directory(): { data: string; open: (options: StoreOptions) => Promise<R
 }
 
 async function reshard({ kv }: RunningStore, shards: number, store?: string): Promise<void> {
-  await kv.admin.reshard?.(shards, { store })
+  await kv.admin.reshard(shards, { store })
   const isComplete = async () =>
     (await kv.admin.placement()).reshards?.every(({ floors, steps }) => floors.length === steps)
   await expect.poll(isComplete, POLL).toBe(true)
@@ -183,10 +183,10 @@ test.each([2, 4])(
     await Promise.all(hosts.map((host) => host.close()))
     for (const name of ['c', 'c.hosts.json']) rmSync(join(data, name), { recursive: true })
     const first = await start('c', shards, { rejoin: true })
-    expect(await first.kv.identity!.decided).toBe('rejoin')
+    expect(await first.kv.identity.decided).toBe('rejoin')
     await first.close()
     const alone = await start('c', shards)
-    expect(alone.kv.identity!.status()).toMatchObject({ state: 'joining', replacesDisk: true })
+    expect(alone.kv.identity.status()).toMatchObject({ state: 'joining', replacesDisk: true })
     await Promise.all([start('a', 4), start('b', 4)])
     await expectServes(alone)
   },

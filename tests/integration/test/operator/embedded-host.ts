@@ -28,7 +28,7 @@ const store = await openStore({
   blobs: { blockBytes: BLOCK_BYTES },
   http: true,
 }).catch(exit)
-store.kv.identity?.refused.then(exit, exit)
+store.kv.identity.refused.then(exit, exit)
 const counters = openCounters(store.kv.cluster)
 const services = servicesOf(store.topics, store.blobs, counters)
 process.on('message', ([id, name, args]: [number, keyof Services, unknown[]]) => {

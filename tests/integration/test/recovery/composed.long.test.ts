@@ -251,7 +251,7 @@ describe('recoverKv', () => {
     const [{ kv }] = hosts
     for (const key of KEYS) await kv.put(key, 'kept', CALL)
     if (shards !== undefined) {
-      await kv.admin.reshard?.(shards, CALL)
+      await kv.admin.reshard(shards, CALL)
       const steps = async () => (await kv.admin.placement()).reshards?.[0]?.floors.length
       await vi.waitUntil(async () => (await steps()) === 2, POLL)
     }

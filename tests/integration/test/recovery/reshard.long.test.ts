@@ -36,8 +36,8 @@ async function untilResharded({ cluster, kv }: OpenHost, steps = [2]): Promise<v
 }
 
 async function reshard({ cluster, kv }: OpenHost, shards: number): Promise<void> {
-  await kv?.admin.reshard?.(shards)
-  await cluster.admin.reshard?.(shards, { store: 'tally' })
+  await kv?.admin.reshard(shards)
+  await cluster.admin.reshard(shards, { store: 'tally' })
 }
 
 /** Increments every record and key. Resolves with the distinct results, which must be the same for both. */
@@ -274,7 +274,7 @@ describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv
         expect((await recoverA(data)).outcome).toBe('unchanged')
         const { store, alarms } = await restart(data)
         const kv = store.kv!
-        await kv.admin.reshard?.(1)
+        await kv.admin.reshard(1)
         await expect
           .poll(async () => (await kv.status()).shards.map(({ shard }) => shard), POLL)
           .toEqual([6])

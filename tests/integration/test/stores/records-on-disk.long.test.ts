@@ -373,7 +373,7 @@ describe('disk space', () => {
   test('forgetting a store that the host no longer runs deletes its records', LONG, async () => {
     const directory = await filled('disk', 400_000)
     const { store } = await start(directory, { stores: [] })
-    await store.kv.cluster!.admin.forget!('store-notes', PATIENT)
+    await store.kv.cluster!.admin.forget('store-notes', PATIENT)
     await eventuallyPasses(() =>
       expect(bytesIn(join(directory.path, 'a', 'records'))).toBeLessThan(MIB),
     )
@@ -395,7 +395,7 @@ describe('disk space', () => {
       await expect(
         cluster.restore(() => createReadStream(file), { overwrite: true, ...PATIENT }),
       ).rejects.toThrow(/has no room for.*--abandon/)
-      expect(await cluster.admin.abandonRestore?.(PATIENT)).toBe(true)
+      expect(await cluster.admin.abandonRestore(PATIENT)).toBe(true)
       await expectNotes(client)
     },
   )

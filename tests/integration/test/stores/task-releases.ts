@@ -103,7 +103,7 @@ export function taskAnswers(
 ): Answer {
   const operations = {
     drain: (host: string) => cluster.admin.drain(host, CALL),
-    reshard: (shards: number) => cluster.admin.reshard!(shards, { store: 'perKey', ...CALL }),
+    reshard: (shards: number) => cluster.admin.reshard(shards, { store: 'perKey', ...CALL }),
     verify: () => cluster.admin.verify({ restore: false, ...CALL }),
     sets: async () => (await cluster.status(CALL)).sets,
     async each() {

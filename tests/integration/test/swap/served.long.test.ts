@@ -89,7 +89,7 @@ test('a single embedded host opens with paxos() only after the change that the r
   )
   const store = await openStore(options)
   await store.kv.put('key', 'kept')
-  await store.kv.admin.setConsensus?.('paxos')
+  await store.kv.admin.setConsensus('paxos')
   await store.close()
   for (const consensus of [paxos(), undefined]) {
     const reopened = await openStore({ ...options, consensus })

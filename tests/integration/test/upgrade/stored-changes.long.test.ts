@@ -52,7 +52,7 @@ interface Row {
 }
 
 async function reshardBoth({ kv }: RunningStore): Promise<void> {
-  for (const store of [undefined, 'tally']) await kv.admin.reshard!(4, { store, ...PATIENT })
+  for (const store of [undefined, 'tally']) await kv.admin.reshard(4, { store, ...PATIENT })
 }
 
 const untilResharded = ({ kv }: RunningStore): Promise<void> =>
@@ -152,7 +152,7 @@ describe.skipIf(!hasReleases())('hosts keep their data', () => {
     ])
     const [{ cluster, store, host, count }] = hosts
     await count()
-    await cluster.admin.reshard!(4, { store: 'tally', ...PATIENT })
+    await cluster.admin.reshard(4, { store: 'tally', ...PATIENT })
     await expect.poll(() => store.shards).toBe(4)
     await count()
     // Whatever its timeout, a barrier fails if an election outlasts `readTimeoutMs`.

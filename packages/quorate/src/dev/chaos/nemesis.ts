@@ -170,7 +170,7 @@ async function swap({ admin, observer, giveUp }: NemesisContext): Promise<void> 
   }
   const next = (await retry(settled, giveUp)) === 'raft' ? 'paxos' : 'raft'
   await retry(async () => {
-    await admin.setConsensus?.(next, call).catch((cause: unknown) => {
+    await admin.setConsensus(next, call).catch((cause: unknown) => {
       // The first change is refused while another fault keeps a host down.
       if (!isQuorateError(cause, 'NOT_SUPPORTED')) throw cause
       throw new QuorateError('UNAVAILABLE', cause.message, { cause })

@@ -22,7 +22,7 @@ export async function reshard(
 ): Promise<void> {
   const call = { timeoutMs: 3_000 }
   await retry(async () => {
-    await admin.reshard?.(shards, call).catch((cause: unknown) => {
+    await admin.reshard(shards, call).catch((cause: unknown) => {
       // A reshard is refused while another fault keeps a host down.
       if (!isQuorateError(cause, 'NOT_SUPPORTED') || cause.details?.['host'] === undefined)
         throw cause

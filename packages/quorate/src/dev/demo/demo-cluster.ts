@@ -185,7 +185,7 @@ export class DemoCluster {
     onStep: (step: string) => void,
   ): Promise<SwapResult> {
     const from = this.parts
-    await kv.admin.setConsensus?.(name)
+    await kv.admin.setConsensus(name)
     await this.recordAlgorithm(name)
     await untilConsensus(kv, name, onStep)
     return { ...(await this.#markLiveSwap(from)), oldDirectories: [], newDirectory: this.directory }

@@ -90,7 +90,7 @@ async function takeBackups(seed: number): Promise<Uint8Array[][]> {
       }
       async function reshard(): Promise<void> {
         const options = { store: 'accounts', ...PATIENT }
-        await client.admin.reshard!(pick([1, 2, 4, 7]), options).catch((error: unknown) => {
+        await client.admin.reshard(pick([1, 2, 4, 7]), options).catch((error: unknown) => {
           // The previous reshard may still be running.
           if (!isQuorateError(error, 'CONFLICT')) throw error
         })

@@ -74,7 +74,7 @@ async function reshardOften({ cluster, hosts }: SimKv, random: Random): Promise<
   await sleep(1_000)
   const { admin } = await dial(client, client.clock, hosts)
   while (cluster.nowMs < FAULTS_MS) {
-    await admin.reshard?.(1 + random.below(4)).catch((error: unknown) => {
+    await admin.reshard(1 + random.below(4)).catch((error: unknown) => {
       if (!isQuorateError(error)) throw error
     })
     await sleep(random.below(8_000))

@@ -23,7 +23,7 @@ it.each([
   ['a fixed placement', { managed: undefined }, 'is not managed'],
 ])('a store with %s refuses a reshard', (_, options, reason) =>
   inWorld({ members, optionsOf: () => options }, async (world) => {
-    await expect(world.kv().admin.reshard?.(8)).rejects.toMatchObject({
+    await expect(world.kv().admin.reshard(8)).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
       message: expect.stringContaining(reason) as string,
     })
@@ -53,10 +53,8 @@ it('an old client prevents a reshard, and after a forced one its calls and watch
     watching.catch(() => {})
     await world.sleep(500)
     const { admin } = world.kv()
-    await expect(admin.reshard?.(8)).rejects.toThrow(
-      'client(s) of an earlier release are connected',
-    )
-    await admin.reshard?.(8, { force: true })
+    await expect(admin.reshard(8)).rejects.toThrow('client(s) of an earlier release are connected')
+    await admin.reshard(8, { force: true })
     const refusal = { code: 'WIRE_VERSION_MISMATCH' }
     await expect(watching).rejects.toMatchObject(refusal)
     await world.untilResharded(8)
@@ -80,7 +78,7 @@ it('the watch of an old client fails also on a host that applies a seal before i
     await world.sleep(500)
     const unknown = { get: () => undefined, set() {} }
     Object.defineProperty(storeOf(world.kv(lagging)).routes, 'layouts', unknown)
-    await (await world.client()).admin.reshard?.(8, { force: true })
+    await (await world.client()).admin.reshard(8, { force: true })
     await world.sleep(5_000)
     expect(watching.state).toBe('WIRE_VERSION_MISMATCH')
   }))
@@ -89,7 +87,7 @@ it('an old client that has left prevents no reshard', () =>
   inWorld({ members }, async (world) => {
     await (await world.oldClient()).close()
     await world.sleep(100)
-    await expect(world.kv().admin.reshard?.(8)).resolves.toBeUndefined()
+    await expect(world.kv().admin.reshard(8)).resolves.toBeUndefined()
   }))
 
 describe.each([
@@ -101,7 +99,7 @@ describe.each([
       const client = await world.client()
       await putAll(client, KEYS, 'v')
       const stopped = world.stopAt('own', 8)
-      await client.admin.reshard?.(8)
+      await client.admin.reshard(8)
       await stopped
       world.beforeStep = undefined
       for (const shards of [
@@ -151,7 +149,7 @@ it('a host is drained while a step waits between its copy and its seal', () =>
     await putAll(kv, KEYS, 'old')
     await world.restart('h4', 4)
     const stopped = world.stopAt('yield', 2)
-    await kv.admin.reshard?.(8)
+    await kv.admin.reshard(8)
     const proceed = await stopped
     const drained = MEMBERS.find((id) => id !== world.cluster.leaderOf('kv-map')) as string
     await kv.admin.join('h4')
@@ -174,7 +172,7 @@ it('the quota counts only one step twice, and refuses a reshard whose step does 
     const usedBytes = async (): Promise<number> => (await kv.status()).hosts[0]?.usedBytes ?? 0
     const before = await usedBytes()
     await world.sleep(1_500)
-    await expect(kv.admin.reshard?.(9)).rejects.toMatchObject({ code: 'NO_SPACE' })
+    await expect(kv.admin.reshard(9)).rejects.toMatchObject({ code: 'NO_SPACE' })
     let peak = 0
     world.beforeStep = async (step) => {
       if (step.type === 'own') peak = Math.max(peak, await usedBytes())
@@ -215,7 +213,7 @@ it('a new shard that has missed its opening keeps the keys that a half-cleared o
     const kv = world.kv()
     await putAll(kv, KEYS, 'v')
     const stopped = world.stopAt('own', 4)
-    await kv.admin.reshard?.(8)
+    await kv.admin.reshard(8)
     await stopped
     // As if a forced recovery had kept the map and the old shard from a later moment.
     const { id } = (await kv.admin.placement()).reshards![0]!

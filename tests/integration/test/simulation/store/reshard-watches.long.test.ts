@@ -137,7 +137,7 @@ it('a watch that starts between two seals has the initial values and all later w
     await putAll(kv, KEYS, '1')
     const [sealed, served] = [keyIn(kv, 0), keyIn(kv, 1)]
     const stopped = world.stopAt('yield', 1)
-    await kv.admin.reshard?.(6)
+    await kv.admin.reshard(6)
     const proceed = await stopped
     await world.sleep(100)
     const [plain, initial] = [follow(world, kv, {}), follow(world, kv, { initial: true })]

@@ -146,7 +146,7 @@ export class World {
 
   /** Orders a reshard, and waits until it is complete and its old shards are cleared. */
   async reshard(shards: number): Promise<void> {
-    await this.kv().admin.reshard?.(shards)
+    await this.kv().admin.reshard(shards)
     await this.untilResharded(shards)
   }
 

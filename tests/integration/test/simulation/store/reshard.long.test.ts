@@ -45,7 +45,7 @@ describe.each([
       const [busy, deleted] = [keyIn(kv, 1), keyIn(kv, 1, 'gone')]
       await putAll(kv, [...KEYS, deleted], 'old')
       const stopped = world.stopAt('yield', 1)
-      await kv.admin.reshard?.(6)
+      await kv.admin.reshard(6)
       const proceed = await stopped
       for (let at = 0; at < 40; at++) await kv.put(busy, 'busy')
       const { version } = await kv.put(busy, 'last')
@@ -65,7 +65,7 @@ describe.each([
       const kv = await world.client()
       await putAll(kv, KEYS, 'old')
       const stopped = world.stopAt('yield', 1)
-      await kv.admin.reshard?.(6)
+      await kv.admin.reshard(6)
       await stopped
       const served = KEYS.filter((key) => kv.shardOf(key) === 1)
       const [deleted, changed] = [served.slice(0, 5), served.slice(5)]

@@ -182,7 +182,7 @@ test('an interrupted restore refuses calls and backups, and holds timers and wat
     expect((await client.status()).restoring).toContain('quorate restore --abandon')
     expect(kv.cluster?.hasCaughtUp()).toBe(true)
     const abandonedAtMs = kv.cluster!.timeMs()!
-    expect([await client.admin.abandonRestore!(), await client.admin.abandonRestore!()]).toEqual([
+    expect([await client.admin.abandonRestore(), await client.admin.abandonRestore()]).toEqual([
       true,
       false,
     ])

@@ -447,7 +447,7 @@ class Run {
     const client = await this.#clients.connect(`reshard to ${shards}`)
     while (this.#store.cluster.nowMs < this.#schedule.durationMs - RESHARD_ORDER_MS) {
       try {
-        await client.admin.reshard?.(shards, { timeoutMs: RESHARD_ORDER_MS })
+        await client.admin.reshard(shards, { timeoutMs: RESHARD_ORDER_MS })
         return this.#count('reshard', 1)
       } catch (error) {
         if (!isQuorateError(error)) throw error
@@ -495,7 +495,7 @@ class Run {
           await admin[order.kind](order.key, options)
           break
         case 'consensus':
-          await admin.setConsensus?.(order.name, options)
+          await admin.setConsensus(order.name, options)
           break
         case 'pause':
         case 'resume':

@@ -127,14 +127,14 @@ export function drawResharded(name: AlgorithmName, seed: number): Schedule {
   const random = createRandom(seed).fork('reshards')
   const reshards = drawShardCounts(random).flatMap((shards) => {
     const atMs = random.below(DURATION_MS / 2)
-    const run = async ({ admin }: KvClient): Promise<void> => admin.reshard?.(shards)
+    const run = async ({ admin }: KvClient): Promise<void> => admin.reshard(shards)
     return [atMs, atMs + DURATION_MS / 2].map((whenMs) => ({ atMs: whenMs, run }))
   })
   const commands = [...plain.commands, ...reshards]
   let { algorithm } = plain.store
   if (seed % 3 === 2) {
     algorithm = switchableTo(algorithm, drawAlgorithm(otherName(name), random, 0, 1.5))
-    const run = async ({ admin }: KvClient): Promise<void> => admin.setConsensus?.(otherName(name))
+    const run = async ({ admin }: KvClient): Promise<void> => admin.setConsensus(otherName(name))
     commands.push({ atMs: random.below(DURATION_MS / 2), run })
   }
   const store = { ...plain.store, algorithm, intervalMs: 100 }

@@ -179,7 +179,7 @@ describe.skipIf(!hasXz)('data of 0.5.0', () => {
     await expectRecords(a, definitions)
     for (const definition of definitions) await expectCallers(a, definition)
     await allReady([a, b, c])
-    await b.kv.admin.setConsensus!('raft', PATIENT)
+    await b.kv.admin.setConsensus('raft', PATIENT)
     await untilChanged(a, 'raft')
     expect((await c.kv.get('key/7', PATIENT))?.text()).toBe(valueOf(7))
   })
