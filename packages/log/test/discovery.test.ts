@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { connectLog } from '../src/index.ts'
 import { numbered, pack, unnumbered, unpack } from '../src/wire/message.ts'
 import type { Message } from '../src/wire/message.ts'
-import type { NamedEndpoint } from '../src/wire/requests.ts'
+import type { Endpoint, NamedEndpoint } from '../src/wire/requests.ts'
 import { simulated } from './support/sim-log.ts'
 
 test.each([false, true])(
@@ -37,7 +37,7 @@ const SEED = 'wss://a'
 const B = { id: 'b', instance: 'b1', diskId: 'disk-b', address: 'wss://b' }
 
 /** A client of a mock host that advertises one other host. `actual` responds at every other address. */
-async function mocked(advertised: NamedEndpoint, actual: NamedEndpoint) {
+async function mocked(advertised: NamedEndpoint, actual: Endpoint) {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const network = { endpoints: [advertised], dials: [] as string[], isDown: false, freeze() {} }
@@ -79,10 +79,10 @@ async function mocked(advertised: NamedEndpoint, actual: NamedEndpoint) {
   return { network, call }
 }
 
-test.each<[string, NamedEndpoint, NamedEndpoint, string]>([
+test.each<[string, NamedEndpoint, Endpoint, string]>([
   ['the advertised host', B, { instance: 'b1' }, B.address],
   ['that host after a restart', B, { ...B, instance: 'b2' }, B.address],
-  ['no host of another cluster', B, { id: 'b', instance: 'x', diskId: 'x' }, 'TIMEOUT'],
+  ['no host of another cluster', B, { instance: 'x', diskId: 'x' }, 'TIMEOUT'],
   ['no unknown host without a disk id', { ...B, diskId: undefined }, { instance: 'x' }, 'TIMEOUT'],
   ['no address without TLS', { ...B, address: 'ws://b' }, B, 'TIMEOUT'],
 ])('a client whose host freezes uses %s', async (_, advertised, actual, outcome) => {

@@ -77,8 +77,7 @@ export async function withHosts<Orders>(
 /** Reports to the parent once the host has caught up, and then follows its orders. */
 export async function followOrders(store: RunningStore, orders: object): Promise<void> {
   await store.kv.cluster!.refresh(SLOW)
-  // A baseline of release 0.3.0 lacks the method.
-  await (store as Partial<RunningStore>).ready?.(SLOW)
+  await store.ready(SLOW)
   const run = async (name: string, args: number[]): Promise<unknown> => {
     if (name !== 'close')
       return (orders as Record<string, (...args: number[]) => unknown>)[name]!(...args)

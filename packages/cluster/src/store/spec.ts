@@ -8,7 +8,6 @@ import type { Program, TaskSettings } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import { isRanged } from '../routing/fingerprint.ts'
 import type { StoreDefinition } from './definition.ts'
-import type { OriginFrame } from './origin.ts'
 
 /**
  * The property under which a definition holds its spec. It is a global symbol, because an
@@ -25,13 +24,8 @@ export interface StoreSpec {
   /** The task functions and their settings. `withTasks` sets this field. */
   readonly tasks?: TaskSettings
   readonly serial?: number
-  /** Where in the source code `defineStore` was called. Hot reload uses this field. */
-  readonly origin?: readonly OriginFrame[]
-  /**
-   * The number of earlier definitions with the same name in the same module. Hot reload uses it to
-   * tell such definitions apart; see `rankOf`.
-   */
-  readonly rank?: number
+  /** The file that called `defineStore`. Hot reload uses this field. */
+  readonly file?: string | undefined
 }
 
 /**

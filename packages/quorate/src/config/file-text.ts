@@ -2,12 +2,12 @@
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { QuorateError } from '@quorate/core'
-import { textByMark } from '../tls/byte-order-mark.ts'
+import { decodeFile } from '../text/decoder.ts'
 
 const FILE_BYTES_MAX = 1_048_576
 
 /**
- * Reads UTF-8, or UTF-16 with a byte order mark. Invalid bytes become U+FFFD, which only comments may contain.
+ * Reads UTF-8, or UTF-16 with a byte order mark.
  *
  * @throws QuorateError `INVALID_OPTIONS`
  */
@@ -23,10 +23,8 @@ export async function readFileText(path: string): Promise<string> {
       `${path} has more than ${FILE_BYTES_MAX} bytes: it is not a configuration file`,
     )
   }
-  const text = textByMark(bytes)
-  if (!text.includes('\0')) return text
-  throw new QuorateError(
-    'INVALID_OPTIONS',
-    `${path} has NUL bytes, like UTF-32 or UTF-16 without a byte order mark: save it as UTF-8`,
+  return decodeFile(
+    bytes,
+    (problem) => new QuorateError('INVALID_OPTIONS', `${path} ${problem}: save it as UTF-8`),
   )
 }

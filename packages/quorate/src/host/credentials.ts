@@ -1,7 +1,7 @@
 // The certificates and secrets that a host uses now. Every port subscribes here, so that a renewal reaches all of them.
 import type { Logger } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import { textByMark } from '../tls/byte-order-mark.ts'
+import { decodeFile } from '../text/decoder.ts'
 import type { Certificates, CredentialFiles, Credentials } from '../tls/credentials.ts'
 import { readCredential, readCredentials } from '../tls/credentials.ts'
 import type { HostName } from '../tls/host-certificate.ts'
@@ -123,15 +123,23 @@ async function readEndUsersTls({ endUsers }: StartOptions): Promise<Credentials[
   if (tls === undefined) return undefined
   const read = async (part: 'cert' | 'key'): Promise<string> =>
     (await readCredential(`the ${part} of the end-user port`, tls[`${part}File`])) ??
-    (tls[part] instanceof Uint8Array ? textByMark(Buffer.from(tls[part])) : String(tls[part]))
+    (tls[part] instanceof Uint8Array
+      ? pemText(`endUsers.tls.${part}`, tls[part])
+      : String(tls[part]))
   const pair = { cert: await read('cert'), key: await read('key') }
   checkKeyPair(pair, 'the certificate of the end-user port')
   return pair
 }
 
+function pemText(option: string, bytes: Uint8Array): string {
+  return decodeFile(bytes, (problem) =>
+    invalid(`${option} must be PEM data in UTF-8, but ${problem}`),
+  )
+}
+
 function pemOf({ cert, key, ca }: Partial<Record<keyof Certificates, unknown>>): Certificates {
   const text = (name: string, part: unknown): string => {
-    const pem = part instanceof Uint8Array ? textByMark(Buffer.from(part)) : part
+    const pem = part instanceof Uint8Array ? pemText(`tls.${name}`, part) : part
     if (typeof pem === 'string' && pem.includes('-----BEGIN ')) return pem
     // The value may be a private key, so the message does not show it.
     throw invalid(

@@ -47,25 +47,14 @@ export class ReloadableCode {
     return true
   }
 
-  /**
-   * Serves programs that keep the store on `globalThis`, as release 0.4.0 advised, so that only `use` sees an edit.
-   * `use` also accepts a definition that merely describes the store, such as a stub for remote clients. It therefore
-   * loads only a newer definition from the same call in an edited module, and never in production.
-   */
+  /** Warns once if `use` gets a newer definition than the host runs, as it does if a program keeps the store on `globalThis`. */
   noteUse(definition: StoreDefinition): void {
-    const spec = specOf(definition)
-    const { name, serial = 0 } = spec
-    const running = this.#specs.get(name)
-    if (running === undefined || serial <= (this.#loadedAt.get(name) ?? 0)) return
+    const { name, serial = 0 } = specOf(definition)
+    if (this.#hasWarned || serial <= (this.#loadedAt.get(name) ?? Infinity)) return
     if (process.env['NODE_ENV'] === 'production') return
-    this.#loadedAt.set(name, serial)
-    const isLoaded =
-      isReevaluation(spec, running) && sourceOf(spec) !== sourceOf(running) && this.#fits(spec)
-    if (isLoaded) this.#load(spec)
-    if (this.#hasWarned) return
     this.#hasWarned = true
     process.emitWarning(
-      `store "${name}" was defined again after openStore, so some of its old code may still run. For hot reload, call openStore again instead of keeping its result on globalThis`,
+      `store "${name}" was defined again after openStore, so its old code still runs. For hot reload, call openStore again instead of keeping its result on globalThis`,
       { code: 'QUORATE_STORE_REDEFINED' },
     )
   }
@@ -88,9 +77,9 @@ export class ReloadableCode {
     return isDeepStrictEqual(shapeOf({ ...running, ...spec }), shapeOf(running))
   }
 
-  #load({ name, program, tasks, origin, rank }: Spec): void {
+  #load({ name, program, tasks, file }: Spec): void {
     const running = this.#specs.get(name) as Spec
-    Object.assign(running, { origin, rank })
+    Object.assign(running, { file })
     Object.assign(running.program, program)
     Object.assign(running.tasks ?? {}, tasks)
     this.#loadedAt.set(name, nextSerial())
@@ -125,28 +114,11 @@ function shapeOf({ program, partitioner, tasks, replicas, snapshots }: Spec): un
   ]
 }
 
-function sourceOf({ program }: Spec): string {
-  return Object.values({ ...program.commands, ...program.queries })
-    .map(String)
-    .join()
-}
-
 function migrationsOf({ program }: Spec): string {
   return Object.values(program.migrations).map(String).join()
 }
 
-/** Never in production, where definitions have no origin. */
-function isFromSameFile({ origin: [one] = [] }: Spec, { origin: [other] = [] }: Spec): boolean {
-  return one !== undefined && one.file === other?.file
-}
-
-/** Whether the calls that created `running` have run again. An edit can move a call, but only within its file. */
-function isReevaluation({ origin = [], rank }: Spec, running: Spec): boolean {
-  for (const [at, { file, place }] of origin.entries()) {
-    const before = running.origin?.[at]
-    if (file !== before?.file) return false
-    if (place?.hash !== before.place?.hash) return rank === running.rank
-    if (place?.offset !== before.place?.offset) return false
-  }
-  return origin.length > 0
+/** Never in production, where definitions have no file. */
+function isFromSameFile({ file }: Spec, other: Spec): boolean {
+  return file !== undefined && file === other.file
 }

@@ -150,7 +150,7 @@ export async function checkAlgorithm(
 }
 
 /**
- * Refuses {@link Layout.otherShards} for data of release 0.1.0, whose host record does not have the initial number yet.
+ * Refuses {@link Layout.otherShards} for stored shards whose host record does not have the initial number yet.
  *
  * @throws QuorateError `INVALID_OPTIONS`
  */

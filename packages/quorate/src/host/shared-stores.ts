@@ -18,8 +18,7 @@ interface Shareable extends Closeable {
 interface SharedStore {
   readonly options: StoreOptions
   readonly opening: Promise<Shareable>
-  /** Absent if a copy of release 0.4.0 or earlier has opened the store. */
-  readonly code?: ReloadableCode
+  readonly code: ReloadableCode
   handles: number
   closing?: Promise<void>
 }
@@ -88,7 +87,6 @@ function reopen(
   { code, options: first }: SharedStore,
   options: StoreOptions,
 ): 'share' | 'restart' | 'refuse' {
-  if (code === undefined) return isDeepStrictEqual(options, first) ? 'share' : 'refuse'
   if (!isDeepStrictEqual(withoutCode(options), withoutCode(first)) || !code.isCoveredBy(options))
     return 'refuse'
   if (code.reload(options)) return 'share'
@@ -108,7 +106,7 @@ function handleOf<S extends Shareable>(store: S, shared: SharedStore, forget: ()
   return {
     ...store,
     use(definition: StoreDefinition) {
-      shared.code?.noteUse(definition)
+      shared.code.noteUse(definition)
       return store.use(definition)
     },
     get status() {

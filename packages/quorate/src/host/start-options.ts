@@ -50,7 +50,7 @@ export interface StartOptions extends StoreOptions {
   readonly isInitialMember?: boolean | undefined
   /** The address to dial for a host. Default: that of its entry. */
   readonly route?: ((entry: HostEntry) => string) | undefined
-  /** The hosts that may have topics of release 0.1.0. */
+  /** The hosts that may have topics in a stored catalog, which have not migrated to the shard map. */
   readonly formerTopicHosts?: ((plan: ClusterPlan) => readonly string[]) | undefined
   /** Whether a host without TLS dials `wss://` peers as `ws://`. Default: it does not dial them. */
   readonly ignoresPeerSchemes?: boolean | undefined

@@ -24,7 +24,7 @@ export interface JoinRequest {
   readonly peer: string
   /** Whether it holds nothing yet. */
   readonly fresh: boolean
-  /** Whether it was started with `rejoin`; a host of release 0.1.0 requires that for a known name without data. */
+  /** Whether it was started with `rejoin`, and so replaces the disk of a known host. */
   readonly rejoin: boolean
   /** The options that it expects of the cluster. */
   readonly expected: ExpectedPlan
@@ -163,7 +163,7 @@ class Directory implements HostDirectory {
     this.#check(request)
     const isNew = request.fresh && !request.rejoin && !file.plan.members.includes(id)
     const known = this.#hosts.find((entry) => entry.id === id)
-    // A new entry reaches all hosts: one of release 0.1.0 would otherwise refuse the new disk.
+    // A new entry reaches all hosts, whose transports then forget the previous disk of this name.
     if (isNew || known?.peer !== peer) {
       const entry = {
         id,

@@ -23,8 +23,7 @@ export async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /**
- * Whether a loss of power has left a file without its content: early 0.0.0 builds renamed it before the
- * disk had it.
+ * Whether a loss of power has left a file without its content, which happens if the file was renamed before the disk had it.
  */
 export function isEmptied(text: string): boolean {
   return /^[\0\s]*$/.test(text)

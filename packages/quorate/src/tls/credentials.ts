@@ -1,7 +1,7 @@
 // The certificates and secrets of a host or a client: read from files, and checked for what is missing.
 import { readFile } from 'node:fs/promises'
 import { QuorateError } from '@quorate/core'
-import { textByMark } from './byte-order-mark.ts'
+import { decodeFile } from '../text/decoder.ts'
 
 /** The minimum of the transport, which does not know the file that a secret came from. */
 const SECRET_BYTES_MIN = 16
@@ -104,7 +104,12 @@ export async function readCredential(
     })
   })
   // A secret may be binary, and hosts of all releases must derive the same string from it.
-  const text = name === 'secret-file' ? bytes.toString() : textByMark(bytes)
+  const text =
+    name === 'secret-file'
+      ? bytes.toString()
+      : decodeFile(bytes, (problem) =>
+          invalid(`${name}: ${path} ${problem}: save it as PEM in UTF-8`),
+        )
   if (text.trim() === '') throw invalid(`${name}: ${path} is empty`)
   return text
 }

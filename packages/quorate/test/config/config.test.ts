@@ -120,7 +120,7 @@ describe('encodings', () => {
   })
 
   it.each([
-    ['Latin-1', Buffer.from(text, 'latin1'), /:4: data .* not valid UTF-8/],
+    ['Latin-1', Buffer.from(text, 'latin1'), /is not valid UTF-8: save it as UTF-8$/],
     ['UTF-16 without a mark', wide().subarray(2), /save it as UTF-8/],
     ['more than 1 MiB', '#'.repeat(1_048_577), /more than 1048576 bytes/],
   ])('a file with %s is refused', (_, content, message) =>

@@ -114,7 +114,7 @@ it.each([
   ['directly', defining],
   ['through a factory', (call: string) => `counterOf(${call})`],
 ])(
-  'use loads an edit of a module that defines a store %s, outside production',
+  'use keeps the running code of a store that is defined again %s, and warns once outside production',
   async (_, source) => {
     using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     const counter = evaluate('store.js', source(`() => 'old'`))
@@ -125,37 +125,10 @@ it.each([
     expect(warn).not.toHaveBeenCalled()
     vi.unstubAllEnvs()
     expect(await call(evaluate('stub.js', source(`() => 'stub'`)))).toBe('old')
-    expect(await call(evaluate('store.js?t=1', `  ${source(`() => 'edited'`)}`))).toBe('edited')
-    expect(await call(counter)).toBe('edited')
+    expect(await call(evaluate('store.js?t=1', `  ${source(`() => 'edited'`)}`))).toBe('old')
     expect(warn).toHaveBeenCalledOnce()
   },
 )
-
-it('use loads an edited import of the defining module, but no stub of the same bundle', async () => {
-  using _warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  const bundle = `[${defining('given')}, ${defining(`() => 'stub'`)}]`
-  type Definition = ReturnType<typeof counterOf>
-  const load = (call: () => string) => evaluate<[Definition, Definition]>('bundle.js', bundle, call)
-  await using store = await openStore({ data, shards: 1, stores: [load(() => 'old')[0]] })
-  expect(
-    await store
-      .use(load(() => 'old')[1])
-      .shard(0)
-      .call(),
-  ).toBe('old')
-  const [, stub] = evaluate<[Definition, Definition]>(
-    'bundle.js',
-    `/* An edit. */ ${bundle}`,
-    () => '',
-  )
-  expect(await store.use(stub).shard(0).call()).toBe('old')
-  expect(
-    await store
-      .use(load(() => 'edited')[0])
-      .shard(0)
-      .call(),
-  ).toBe('edited')
-})
 
 it.each([
   ['development', 'second.js', 'open'],

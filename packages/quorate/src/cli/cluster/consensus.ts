@@ -44,8 +44,7 @@ async function readProgress(
   ])
   const algorithm = map.consensus ?? consensus?.algorithm
   if (algorithm === undefined) {
-    const message =
-      'the host cannot change its algorithm: upgrade it, or start it with consensus: switchable(…)'
+    const message = 'the host cannot change its algorithm: start it with consensus: switchable(…)'
     throw new QuorateError('NOT_SUPPORTED', message)
   }
   if (consensus?.algorithm === algorithm) return consensus

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Reshard } from '@quorate/cluster'
 import { RESHARD_SHARDS_MAX, reshardsOf, subjectOf } from '@quorate/cluster/internal'
 import type { Command } from 'commander'
+import { Option } from 'commander'
 import { createProgress } from '../../output/progress.ts'
 import { printResult } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
@@ -17,7 +18,6 @@ const LOOKS_PER_STATUS = 25
 
 interface ReshardFlags extends WaitOptions {
   readonly store?: string
-  readonly force?: true
 }
 
 /** What the command prints. */
@@ -33,13 +33,13 @@ export function addReshard(program: Command): void {
   const command = withClient(program.command('reshard').description('change the number of shards'))
     .argument('<shards>', 'the new number of shards', integer(1, RESHARD_SHARDS_MAX))
     .option('--store <name>', 'reshard this custom store with perKey, instead of the keys')
-    .option('--force', 'begin although clients of an earlier release are connected, and will fail')
+    .addOption(new Option('--force', 'has no effect').hideHelp())
   withWait(command, 'all data is in the new shards').action((shards: number, flags: ReshardFlags) =>
     withCluster(flags, async (client, keys) => {
-      const { store, force, timeout: timeoutMs } = flags
+      const { store, timeout: timeoutMs } = flags
       if (keys === undefined && store === undefined)
         throw new CommandEnd('usage', 'this cluster has no keys: name a custom store with --store')
-      await client.admin.reshard(shards, { store, force, timeoutMs })
+      await client.admin.reshard(shards, { store, timeoutMs })
       const result = await (flags.wait === true ? untilComplete : readResult)(client, shards, flags)
       printResult(flags, result, () => textOf(result))
     }),

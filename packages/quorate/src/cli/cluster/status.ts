@@ -158,7 +158,7 @@ function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
   return `clock ${seconds} s ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
 }
 
-/** The hosts of the shard map and the fault tolerance; hosts of release 0.1.0 report neither. */
+/** The hosts of the shard map and the fault tolerance, which a store without a shard map lacks. */
 export function redundancyLines(status: KvStatus): readonly string[] {
   const { map, replicationFactor, failuresTolerated } = status
   const awaited = awaitedStart(status)

@@ -1,7 +1,7 @@
 // put, get, del, scan and count: the operations of a store, from a shell.
 import type { Command } from 'commander'
 import { kvLimits } from '@quorate/kv'
-import { entryAsJson, found, scanned } from '../../json/scanned.ts'
+import { entryAsJson } from '../../json/entry-json.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownKey } from '../../output/keys.ts'
 import {
@@ -75,7 +75,7 @@ function addGet(program: Command): void {
     .action(async (key: string, options: ClientOptions & { stale?: true }) => {
       const consistency = options.stale === true ? 'local' : 'linearizable'
       const entry = await withConnection(options, (client) =>
-        found(client, key, {
+        client.get(key, {
           timeoutMs: options.timeout,
           consistency,
           lifetimes: options.json === true,
@@ -125,7 +125,7 @@ function addScan(program: Command): void {
         options: ClientOptions & { after?: string; limit?: number; reverse?: true; keys?: true },
       ) => {
         await withConnection(options, async (client) => {
-          const entries = scanned(client, {
+          const entries = client.scan({
             ...(prefix === '' ? {} : { prefix }),
             after: options.after,
             limit: options.limit,

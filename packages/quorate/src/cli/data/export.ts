@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { kindsWithData } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
-import { entryAsJson, scanned } from '../../json/scanned.ts'
+import { entryAsJson } from '../../json/entry-json.ts'
 import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
 import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
@@ -41,7 +41,7 @@ async function exportTo(file: string, options: ClientOptions & { prefix?: string
   const warnings = await withConnection(options, async (client) => {
     const lines = async function* (signal: AbortSignal): AsyncGenerator<string> {
       const range = prefix === undefined ? {} : { prefix }
-      for await (const entry of scanned(client, { ...range, lifetimes: true, timeoutMs, signal })) {
+      for await (const entry of client.scan({ ...range, lifetimes: true, timeoutMs, signal })) {
         count++
         progress.update(() => `${count.toLocaleString('en')} keys`)
         yield `${jsonLine(entryAsJson(entry))}\n`

@@ -88,7 +88,16 @@ export function withGoingOn(command: Command): Command {
 export function readOptions(options: FileOptions): ReadOptions {
   const { format, encoding, quotes, headerLine, columns } = options
   const onNote = printNote
-  return { format, encoding, separator: options.separator, quotes, headerLine, columns, onNote }
+  return {
+    format,
+    encoding,
+    hasEncodingFlag: true,
+    separator: options.separator,
+    quotes,
+    headerLine,
+    columns,
+    onNote,
+  }
 }
 
 /** Where skipped records go; `undefined` where the first bad one ends the load. */

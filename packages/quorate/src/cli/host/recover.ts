@@ -97,7 +97,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
 
 /** Checks the report here, so that an error names its file. */
 async function readReport(path: string): Promise<string> {
-  const text = await readText(path, undefined, REPORT_CHARACTERS_MAX)
+  const text = await readText(path, {}, REPORT_CHARACTERS_MAX)
   decodeReports(text, path)
   return text
 }

@@ -103,7 +103,11 @@ async function importFrom(store: string, file: string, flags: ImportFlags): Prom
   const done = await withRereadable(file, signal, ({ path }) => {
     async function* read(isFirst: boolean): AsyncGenerator<PlacedRecord> {
       const source = await openSource(path)
-      const options = { encoding: flags.encoding, ...(isFirst && { onNote: printNote }) }
+      const options = {
+        encoding: flags.encoding,
+        hasEncodingFlag: true,
+        ...(isFirst && { onNote: printNote }),
+      }
       try {
         yield* recordsInFile({ name, bytes: source.bytes }, options)
       } finally {

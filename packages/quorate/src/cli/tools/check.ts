@@ -63,7 +63,7 @@ export function addCheck(program: Command): void {
 }
 
 async function run(file: string, options: CheckCommandOptions): Promise<void> {
-  const text = await readText(file, options.encoding)
+  const text = await readText(file, { encoding: options.encoding, hasEncodingFlag: true })
   const report = checkText(text, {
     model: options.model,
     format: options.format,

@@ -41,8 +41,8 @@ export const sampleSeats: PerKeyDefinition<SeatCommands> = defineStore({
 })
 
 /**
- * The store of release 0.3.0. A store cannot change from `initial` to `perKey`, so the demo runs both.
- * Otherwise a directory of that release would have unavailable shards, and its backups and swaps would fail.
+ * The same store with one state per shard. A store cannot change from `initial` to `perKey`, so the demo runs both.
+ * Otherwise a directory that contains this store would have unavailable shards, and its backups and swaps would fail.
  */
 export const formerSampleSeats: StoreDefinition = defineStore({
   name: 'sample-seats',

@@ -6,7 +6,7 @@ import { QuorateError } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
-import { entryAsJson, found } from '../../json/scanned.ts'
+import { entryAsJson } from '../../json/entry-json.ts'
 import { readOverview } from '../../membership/overview.ts'
 import { checkAdmin } from '../auth/access.ts'
 import type { Call } from '../http/call.ts'
@@ -77,7 +77,7 @@ export function openConsole(
     },
     async key(call) {
       const key = call.query.bytes('key') ?? new Uint8Array(0)
-      const entry = await found(call.kv, key, { lifetimes: true, timeoutMs: 4_000 })
+      const entry = await call.kv.get(key, { lifetimes: true, timeoutMs: 4_000 })
       return { shard: kv.shardOf(key), entry: entry && entryAsJson(entry) }
     },
     keys: paced(listKeys),

@@ -48,8 +48,8 @@ export function* reportChanges(id: string, before: HostReport, now: HostReport):
 
 function* added(
   subject: string,
-  before: readonly number[] = [],
-  now: readonly number[] = [],
+  before: readonly number[],
+  now: readonly number[],
 ): Generator<Change> {
   const known = new Set(before)
   const shards = now.filter((shard) => !known.has(shard))

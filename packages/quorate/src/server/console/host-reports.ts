@@ -4,7 +4,6 @@ import type { Host } from '@quorate/runtime'
 import type { Activity } from '../monitor/activity.ts'
 import type { History, ProcessView } from './view.ts'
 
-/** Release 0.1.0 serves this name too: it ignores the request, and omits the optional fields. */
 const SERVICE = 'playground-process'
 const WITH_HISTORY = 1
 const TIMEOUT_MS = 1_000
@@ -12,11 +11,11 @@ const TIMEOUT_MS = 1_000
 /** One host's account of itself. */
 export interface HostReport extends ProcessView {
   /** Changes when the host restarts, which resets its counters. */
-  readonly startedMs?: number
-  readonly activity?: Activity
+  readonly startedMs: number
+  readonly activity: Activity
   /** The shards of which it is a voter. */
-  readonly holds?: readonly number[]
-  readonly leads?: readonly number[]
+  readonly holds: readonly number[]
+  readonly leads: readonly number[]
   readonly history?: History | undefined
 }
 

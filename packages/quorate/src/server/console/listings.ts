@@ -5,7 +5,6 @@ import type { KvEntry, ReadOptions } from '@quorate/kv'
 import { keyNeed } from '@quorate/kv'
 import type { Log, Topic } from '@quorate/log'
 import { bytesAsJson, textOf } from '../../json/bytes-json.ts'
-import { scanned } from '../../json/scanned.ts'
 import { blobPrefixNeed, permit } from '../http/blob-access.ts'
 import type { Call } from '../http/call.ts'
 import type { BlobRow, KeyRow, Listing, LockRow, TopicRow } from './view.ts'
@@ -34,7 +33,7 @@ export async function listKeys(call: Call): Promise<Listing<KeyRow>> {
   const [rows, hidden]: [KeyRow[], string[]] = [[], []]
   const range = { ...readOptions(call), prefix: query.bytes('prefix'), limit: ROWS + 1 }
   const listFrom = async (start: Uint8Array | undefined): Promise<Listing<KeyRow>> => {
-    for await (const entry of scanned(kv, { ...range, start })) {
+    for await (const entry of kv.scan({ ...range, start })) {
       const skipped = internal.find((name) => Buffer.from(entry.key).indexOf(name) === 0)
       if (skipped !== undefined) {
         hidden.push(skipped)
@@ -117,7 +116,7 @@ export async function listLocks(call: Call): Promise<Listing<LockRow>> {
     throw new QuorateError('INVALID_ARGUMENT', `kind must be one of ${LOCK_KINDS.join(', ')}`)
   const prefix = `quorate.${kind}/{${encodeURIComponent(textParameter(call, 'prefix'))}`
   const rows = new Map<string, LockRow>()
-  for await (const entry of scanned(call.kv, {
+  for await (const entry of call.kv.scan({
     prefix,
     start: call.query.bytes('start'),
     ...readOptions(call),

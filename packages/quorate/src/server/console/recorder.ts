@@ -124,7 +124,7 @@ export class Recorder {
     for (const [id, report] of reports) {
       const [before, now] = [this.#counted.get(id), report.activity]
       this.#counted.set(id, { report, atMs: nowMs })
-      if (before === undefined || now === undefined) continue
+      if (before === undefined) continue
       const base = before.report.startedMs === report.startedMs ? before.report.activity : undefined
       for (const name of ['reads', 'writes', 'errors'] as const)
         rates[name] += ((now[name] - (base?.[name] ?? 0)) * 1_000) / (nowMs - before.atMs)
@@ -139,9 +139,9 @@ export class Recorder {
       p50Ms: quantileMs(latencies, 0.5),
       p99Ms: quantileMs(latencies, 0.99),
       memoryBytes: highest(({ memoryBytes }) => memoryBytes),
-      dataBytes: highest(({ activity }) => activity?.dataBytes ?? 0),
+      dataBytes: highest(({ activity }) => activity.dataBytes ?? 0),
       diskBytes:
-        highest(({ activity }) => (activity?.diskBytes ?? 0) - (activity?.diskFreeBytes ?? 0)) ||
+        highest(({ activity }) => (activity.diskBytes ?? 0) - (activity.diskFreeBytes ?? 0)) ||
         null,
     }
     // Points stay in order when the wall clock is set back.
@@ -151,7 +151,7 @@ export class Recorder {
   /** Copies the time before this host started from the peer that has run longest. */
   async #backfill(reports: ReadonlyMap<string, HostReport>): Promise<void> {
     const [oldest] = [...reports]
-      .filter(([id, { activity }]) => id !== this.#context.id && activity !== undefined)
+      .filter(([id]) => id !== this.#context.id)
       .toSorted(([, a], [, b]) => b.upSeconds - a.upSeconds)
     const history = oldest && (await this.#context.ask(oldest[0], true))?.history
     if (history === undefined) return

@@ -1,7 +1,7 @@
 // One key over HTTP: its value is the body as it is, and its version the ETag.
 import { kvLimits } from '@quorate/kv'
 import type { StepTransactionResult, WriteStep } from '@quorate/kv'
-import { entryAsJson, found } from '../../json/scanned.ts'
+import { entryAsJson } from '../../json/entry-json.ts'
 import { send, sendJson } from './answer.ts'
 import type { Call } from './call.ts'
 import { timeoutOf } from './call.ts'
@@ -13,7 +13,7 @@ export async function getKey(call: Call): Promise<void> {
   query.allow('stale', 'timeoutMs')
   const consistency = query.flag('stale') ? 'local' : 'linearizable'
   const isJson = /\bapplication\/json\b/.test(request.headers.accept ?? '')
-  const entry = await found(kv, key, {
+  const entry = await kv.get(key, {
     timeoutMs: timeoutOf(query),
     consistency,
     lifetimes: isJson,

@@ -3,7 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import { chargeResponse } from '@quorate/core/internal'
 import type { KeyBounds, ScanOptions } from '@quorate/kv'
-import { entryAsJson, scanned } from '../../json/scanned.ts'
+import { entryAsJson } from '../../json/entry-json.ts'
 import { bytesAsJson } from '../../json/bytes-json.ts'
 import { sendJson } from './answer.ts'
 import type { Call } from './call.ts'
@@ -25,7 +25,7 @@ export async function scanKeys({ kv, memory, query, response }: Call): Promise<v
   let [bytes, chargedBytes] = [0, 0]
   let last: Uint8Array | undefined
   // One more than are shown says whether there is another page.
-  for await (const entry of scanned(kv, { ...options, limit: limit + 1 })) {
+  for await (const entry of kv.scan({ ...options, limit: limit + 1 })) {
     if (entries.length === limit || (bytes > 0 && bytes + entry.value.length > PAGE_BYTES)) {
       return sendJson(response, 200, {
         entries,

@@ -1,6 +1,6 @@
 // Makes sure that a host which knows of no users has heard that from a majority.
 import type { Clock } from '@quorate/core'
-import { isQuorateError, QuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
 
 /** How long a majority's word that there are no users is valid, as for rights, and when it is asked again. */
@@ -10,7 +10,7 @@ const ASK_TIMEOUT_MS = 2_000
 
 export interface UsersContext {
   readonly kv: Pick<HostedKv, 'access'> & {
-    readonly admin: Pick<HostedKv['admin'], 'placement' | 'users'>
+    readonly admin: Pick<HostedKv['admin'], 'users'>
   }
   readonly clock: Pick<Clock, 'now'>
 }
@@ -50,14 +50,6 @@ export class KnownUsers {
 
   /** Asks a majority. The list of no users is short, while a large map does not cross a slow line in time. */
   async #hasUsers(): Promise<boolean> {
-    const { admin } = this.#context.kv
-    const options = { timeoutMs: ASK_TIMEOUT_MS }
-    try {
-      return (await admin.users(options)).length > 0
-    } catch (error) {
-      // A host of a release without users has answered.
-      if (!isQuorateError(error, 'NOT_SUPPORTED')) throw error
-      return (await admin.placement(options)).users !== undefined
-    }
+    return (await this.#context.kv.admin.users({ timeoutMs: ASK_TIMEOUT_MS })).length > 0
   }
 }

@@ -1,5 +1,8 @@
-// Bytes to text: marks, encodings, and a message with the byte where something is not in one.
+// Bytes to text: marks, encodings, and the error for a file in another encoding.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import { describe, expect, it } from 'vitest'
 import { decodeText, readText } from '../../../src/import/files/decode.ts'
 
@@ -8,7 +11,11 @@ async function decoded(bytes: Uint8Array, encoding?: string, pieceBytes = 65_536
     for (let at = 0; at < bytes.length; at += pieceBytes) yield bytes.subarray(at, at + pieceBytes)
   }
   let text = ''
-  for await (const part of decodeText(pieces(), { name: 'a.csv', encoding })) text += part
+  for await (const part of decodeText(
+    { name: 'a.csv', bytes: pieces() },
+    { encoding, hasEncodingFlag: true },
+  ))
+    text += part
   return text
 }
 
@@ -32,7 +39,7 @@ describe('decodeText', () => {
   it('refuses a text that is longer than can be held, with the limit', async () => {
     const path = fileURLToPath(import.meta.url)
     expect(await readText(path)).toContain('Bytes to text')
-    await expect(readText(path, undefined, 100)).rejects.toMatchObject({
+    await expect(readText(path, {}, 100)).rejects.toMatchObject({
       exit: 'usage',
       message: expect.stringContaining('is longer than 100 characters') as string,
     })
@@ -45,45 +52,36 @@ describe('decodeText', () => {
     expect(await decoded(new Uint8Array(0))).toBe('')
   })
 
-  it.each<[Uint8Array, string | undefined, string[]]>([
-    [
-      Buffer.from('id\nM\ufffdller\nM\ufffdller\n'),
-      undefined,
-      ['a.csv, line 2: another program has'],
-    ],
-    [Buffer.from('id\nMüller\n'), 'latin1', ['a.csv, line 2: this looks like UTF-8']],
-    [Buffer.from('id\nM\xfcller\n', 'latin1'), 'latin1', []],
-    [Buffer.from('id\nMüller\n'), undefined, []],
-  ])('notes what may be wrong in %j as %s', async (bytes, encoding, expected) => {
-    const notes: string[] = []
-    const onNote = (note: string): void => void notes.push(note)
-    const pieces = async function* (): AsyncGenerator<Uint8Array> {
-      yield bytes
-    }
-    for await (const _ of decodeText(pieces(), { name: 'a.csv', encoding, onNote }));
-    expect(notes).toEqual(expected.map((note) => expect.stringContaining(note) as string))
+  it('keeps NUL characters if a mark or the user has named the encoding', async () => {
+    expect(await decoded(Buffer.from('a\0b'), 'utf-8')).toBe('a\0b')
+    expect(await decoded(Buffer.from('\ufeffa\0b'))).toBe('a\0b')
+  })
+
+  it('names only the remedy for a command without --encoding', async () => {
+    const path = join(temporaryDirectory().path, 'a.json')
+    await writeFile(path, '"M\xfcller"', 'latin1')
+    await expect(readText(path)).rejects.toThrow(/a\.json is not valid UTF-8: save it as UTF-8$/)
   })
 
   it.each<[Uint8Array, string | undefined, string]>([
     [
       Buffer.from('id\nM\xfcller', 'latin1'),
       undefined,
-      'a.csv is not UTF-8: byte 0xfc at offset 4, line 2. In windows-1252, as spreadsheets on Windows save, it is "ü": use --encoding windows-1252',
+      'a.csv is not valid UTF-8: save it as UTF-8, or name its encoding with --encoding',
     ],
-    [Buffer.from('Łódź').subarray(0, 6), undefined, 'byte 0xc5 at offset 5, line 1'],
-    [Buffer.from([0x61, 0xed, 0xa0, 0x80]), undefined, 'byte 0xed at offset 1'],
-    [utf16.subarray(2), undefined, 'use --encoding utf-16le'],
-    [Buffer.from(utf16.subarray(2)).swap16(), undefined, 'use --encoding utf-16be'],
-    [Buffer.from('Имя,Город\nИван,Омск', 'utf16le'), undefined, 'use --encoding utf-16le'],
-    [Buffer.from('id\n\x1b$B$"\x1b(B', 'latin1'), undefined, 'use --encoding iso-2022-jp'],
-    [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), undefined, 'UTF-32'],
+    [Buffer.from('Łódź').subarray(0, 6), undefined, 'is not valid UTF-8'],
+    [Buffer.from([0x61, 0xed, 0xa0, 0x80]), undefined, 'is not valid UTF-8'],
+    [utf16.subarray(2), undefined, '--encoding'],
+    [Buffer.from(utf16.subarray(2)).swap16(), undefined, '--encoding'],
+    [Buffer.from('Имя,Город\nИван,Омск', 'utf16le'), undefined, 'it has NUL bytes'],
     [
-      Buffer.from('a\n\x83\xff', 'latin1'),
-      'shift_jis',
-      'is not shift_jis: byte 0xff at offset 3, line 2',
+      Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]),
+      undefined,
+      '"utf-32le", which is not a supported',
     ],
-    [Buffer.from([0x61, 0, 0x62]), 'utf-16le', 'is not utf-16le: it ends inside a character'],
-    [Buffer.from('a'), 'latin-99', 'the encoding "latin-99" is unknown'],
+    [Buffer.from('a\n\x83\xff', 'latin1'), 'shift_jis', 'is not valid shift_jis'],
+    [Buffer.from([0x61, 0, 0x62]), 'utf-16le', 'is not valid utf-16le'],
+    [Buffer.from('a'), 'latin-99', '"latin-99", which is not a supported encoding'],
   ])('refuses %j as %s', async (bytes, encoding, message) => {
     for (const pieceBytes of [1, 65_536]) {
       await expect(decoded(bytes, encoding, pieceBytes)).rejects.toMatchObject({

@@ -32,6 +32,7 @@ function twoHosts() {
           memoryBytes: 1,
           startedMs,
           activity,
+          holds: [],
           leads,
           history,
         })

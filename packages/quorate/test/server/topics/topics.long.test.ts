@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { ClientDialer, Connection } from '@quorate/core'
-import { createRandom, QuorateError, silentLogger, systemClock } from '@quorate/core'
+import { createRandom, silentLogger, systemClock } from '@quorate/core'
 import type { KvAccess, KvRight } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
@@ -150,11 +150,10 @@ it('a client signs in again by itself, until its user is removed', async () => {
 
 it('a host that knows of no users serves topics only while a majority says the same', async () => {
   let nowMs = 0
-  const placement = vi.fn<() => Promise<{ users?: number }>>()
   const users = vi.fn<() => Promise<readonly object[]>>()
   const access = { isOn: false, onChange: () => () => {} } as unknown as KvAccess
   const topics = new TopicAccess({
-    kv: { access, admin: { placement, users } } as unknown as AccessContext['kv'],
+    kv: { access, admin: { users } } as unknown as AccessContext['kv'],
     clock: { ...systemClock(), now: () => nowMs },
     random: createRandom(1),
     callerOf: () => undefined,
@@ -162,7 +161,6 @@ it('a host that knows of no users serves topics only while a majority says the s
   })
   const read = (): Promise<string> =>
     codeOf(topics.authorize({ operation: 'read', topic: 't' }, {} as Connection))
-  placement.mockRejectedValue(new QuorateError('TIMEOUT', 'the map is too large for the line'))
   users.mockResolvedValue([{ name: 'root' }])
   expect(await read()).toBe('UNAVAILABLE')
   users.mockResolvedValue([])
@@ -172,11 +170,6 @@ it('a host that knows of no users serves topics only while a majority says the s
   expect(await read()).toBe('done')
   nowMs = 30_000
   expect(await read()).toBe('UNAVAILABLE')
-  users.mockRejectedValue(new QuorateError('NOT_SUPPORTED', 'a host runs an earlier release'))
-  placement.mockResolvedValue({ users: 1 })
-  expect(await read()).toBe('UNAVAILABLE')
-  placement.mockResolvedValue({})
-  expect(await read()).toBe('done')
 })
 
 it('a host outside the topic hosts has none, and the command says so', async () => {
