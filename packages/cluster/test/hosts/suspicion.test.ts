@@ -30,7 +30,7 @@ test.each([undefined, 2_000])(
     clock.advance(afterMs + 250)
     expect(peers.gauge('kv_hosts_suspect')).toEqual([1])
     suspicion.close()
-    expect([clock.pending, peers.listeners.size]).toEqual([0])
+    expect([clock.pending, peers.listeners.size]).toEqual([0, 0])
   },
 )
 
@@ -58,5 +58,5 @@ test('under-replicated shards are counted within half a second', () => {
   peers.set('c', 'unreachable')
   expect(after(0)).toEqual([4])
   stop()
-  expect([peers.clock.pending, peers.listeners.size]).toEqual([0])
+  expect([peers.clock.pending, peers.listeners.size]).toEqual([0, 0])
 })

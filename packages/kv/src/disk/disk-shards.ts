@@ -133,8 +133,8 @@ export class DiskShards {
     await Promise.all([...this.#open.keys()].map((shard) => this.close(shard)))
   }
 
-  #storedShards(): ShardId[] | undefined {
-    return this.#context.host.stored?.().flatMap((group) => {
+  #storedShards(): ShardId[] {
+    return this.#context.host.stored().flatMap((group) => {
       const shard = Number(group.slice(group.lastIndexOf('-') + 1))
       return this.#context.group(shard) === group ? [shard] : []
     })
