@@ -1,6 +1,7 @@
 // Switches a group whose log holds commands (see `replay.ts`) to effects: one host runs each command,
 // and logs only the resulting changes and response. Release 0.2.0 wrote such logs, and so did
-// `commandMachine` up to release 0.8.0. The test `upgrade/custom-stores` needs this file.
+// `commandMachine` up to release 0.8.0. The tests `upgrade/custom-stores` and
+// `upgrade/replayed-group` need this file.
 import type { SnapshotPolicy } from '../api/host.ts'
 import { newFields } from '../json/new-fields.ts'
 import { catchUp, declare } from '../program/batches/proposer.ts'

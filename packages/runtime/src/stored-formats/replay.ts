@@ -1,7 +1,7 @@
 // Replays a log that holds the commands themselves, so that every replica runs them. Release 0.2.0
 // wrote such logs, and so did `commandMachine` up to release 0.8.0. They cannot be converted when a
-// replica opens, because only consensus knows which entries are committed. The test
-// `upgrade/custom-stores` needs this file.
+// replica opens, because only consensus knows which entries are committed. The tests
+// `upgrade/custom-stores` and `upgrade/replayed-group` need this file.
 import { QuorateError } from '@quorate/core'
 import type { Tree } from '../json/tree.ts'
 import { copyOf } from '../json/values.ts'

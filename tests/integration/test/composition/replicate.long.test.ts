@@ -100,6 +100,7 @@ test('a snapshot of several storage chunks is restored, and a failing restore is
 
   const stateMachine = {
     apply: () => [],
+    query: () => new Uint8Array(0),
     snapshot: () => [],
     restore: () => Promise.reject(new SyntaxError('cut')),
   }

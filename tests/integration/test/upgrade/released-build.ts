@@ -21,7 +21,7 @@ export { connectLog } from '@quorate/log'
   '0.2.0': `
 export { shardedStore } from '@quorate/cluster'
 export { raft } from '@quorate/raft'
-export { replicate } from '@quorate/runtime'
+export { commandClient, commandMachine, replicate } from '@quorate/runtime'
 `,
   '0.3.0': `
 export { defineStore } from '@quorate/cluster'

@@ -59,13 +59,6 @@ export interface HostTaskContext extends TaskContext {
   use<Definition extends StoreDefinition>(
     definition: Definition,
   ): HostClientOf<Definition> & EachClientOf<Definition, 'host'>
-  /**
-   * This overload makes a plain `TaskContext` assignable to this type, so that a test can call a
-   * task with a fake context.
-   *
-   * @hidden
-   */
-  use<Definition extends StoreDefinition>(definition: Definition): HostClientOf<Definition>
 }
 
 /** Options of {@link withTasks}. */

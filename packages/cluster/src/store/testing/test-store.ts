@@ -106,22 +106,8 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   as(user: string): ClientOf<Definition> & EachClientOf<Definition>
   /** See {@link TestControls.use}. */
   use<Other extends StoreDefinition>(definition: Other): EachTestStore<Other>
-  /**
-   * This overload allows a `TestStore` to be assigned to an `EachTestStore`, if the store is
-   * defined with `initial`.
-   *
-   * @hidden
-   */
-  use<Other extends StoreDefinition>(definition: Other): TestStore<Other>
   /** See {@link TestControls.upgrade}. */
   upgrade<Next extends StoreDefinition>(definition: Next): Promise<EachTestStore<Next>>
-  /**
-   * This overload allows a `TestStore` to be assigned to an `EachTestStore`, if the store is
-   * defined with `initial`.
-   *
-   * @hidden
-   */
-  upgrade<Next extends StoreDefinition>(definition: Next): Promise<TestStore<Next>>
 } & TestStore<Definition> &
   EachClientOf<Definition, 'host'>
 
@@ -149,20 +135,6 @@ export type EachTestStore<Definition extends StoreDefinition> = {
  * console.log(await testStore(likes).key('post-1').add()) // 1
  * ```
  */
-export function testStore<Definition extends StoreDefinition>(
-  definition: Definition,
-  options?: NoInfer<TestStoreOptions<Definition>>,
-): EachTestStore<Definition>
-/**
- * TypeScript uses the last overload for `ReturnType` and for typed mocks. The result of this
- * overload lacks `each`, so that a mock does not have to implement that method.
- *
- * @hidden
- */
-export function testStore<Definition extends StoreDefinition>(
-  definition: Definition,
-  options?: NoInfer<TestStoreOptions<Definition>>,
-): TestStore<Definition>
 export function testStore<Definition extends StoreDefinition>(
   definition: Definition,
   options: NoInfer<TestStoreOptions<Definition>> = {},

@@ -45,8 +45,7 @@ beforeAll(() => {
   }
   write('tsconfig.json', JSON.stringify({ compilerOptions, include: ['*.ts'] }))
   write('package.json', '{ "type": "module" }')
-  write('correct.ts', readFileSync(new URL('correct.ts', import.meta.url), 'utf8'))
-  for (const file of ['admin.ts', 'mocks.ts'])
+  for (const file of ['correct.ts', 'admin.ts'])
     write(file, readFileSync(new URL(file, import.meta.url), 'utf8'))
   write('program.ts', PROGRAM)
   for (const [at, [, right, wrong]] of MISTAKES.entries())

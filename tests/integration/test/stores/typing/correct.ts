@@ -1,6 +1,6 @@
 // Correct programs, which every supported compiler must accept. They are compiled, and never run.
 import { hostStore, serveStores } from '@quorate/cluster'
-import type { DefineStoreOptions, PerKeyClientFor, ServeStoresOptions } from '@quorate/cluster'
+import type { DefineStoreOptions, ServeStoresOptions } from '@quorate/cluster'
 import { testStore } from '@quorate/cluster/testing'
 import type { TestControls, TestStore } from '@quorate/cluster/testing'
 import type { StateFunctions } from '@quorate/runtime'
@@ -53,7 +53,7 @@ export const withEach: ClientOf<typeof orders> & EachClientOf<typeof orders> = s
 for await (const entry of withEach.each({ prefix: ['eu'] }).status())
   typeOf(entry).is<[string, string]>(true)
 typeOf<keyof ReturnType<typeof withEach.each>>('status').is<'status'>(true)
-// An implementation that was written for release 0.6.0 has no `each`.
+// A fake client needs no `each`.
 export const fake: ClientOf<typeof orders> = {
   shards: 1,
   key: (key) => anyClient.key(key),
@@ -61,7 +61,6 @@ export const fake: ClientOf<typeof orders> = {
   watch: anyClient.watch,
 }
 declare const hostFake: HostClientOf<typeof orders>
-export const fakeFor: PerKeyClientFor<typeof orders.commands, typeof orders.queries> = hostFake
 const controls: TestControls<typeof orders> = { ...testStore(orders), as: () => fake }
 export const fakeTestStore: TestStore<typeof orders> = { ...hostFake, ...controls }
 export const realTestStore: TestStore<typeof orders> = testStore(orders)
@@ -199,7 +198,7 @@ export const flags = defineStore({
   },
 })
 
-// The forms of release 0.3.0, in which the compiler checks neither values nor timers.
+// The forms in which the compiler checks neither values nor timers.
 const counter = defineStore({
   name: 'counter',
   initial: { count: 0, since: undefined as Date | undefined, log: [] as number[] },
