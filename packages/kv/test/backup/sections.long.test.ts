@@ -319,7 +319,7 @@ describe('restore', () => {
       }),
     )
     // Only an open store shows that the client may write.
-    await all.run(kv.admin.abandonRestore!())
+    await all.run(kv.admin.abandonRestore())
     await all.run(client.put('k', '1'))
     const batched = Promise.allSettled([client.put('k', '1'), client.increment('k')])
     expect(await all.run(batched)).toMatchObject([

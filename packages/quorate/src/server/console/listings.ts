@@ -2,7 +2,7 @@
 import { unescape } from 'node:querystring'
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { KvEntry, ReadOptions } from '@quorate/kv'
-import { keyNeed } from '@quorate/kv'
+import { keyNeed } from '@quorate/kv/internal'
 import type { Log, Topic } from '@quorate/log'
 import { bytesAsJson, textOf } from '../../json/bytes-json.ts'
 import { blobPrefixNeed, permit } from '../http/blob-access.ts'
