@@ -1,13 +1,14 @@
 // Reads the links of the app of 0.4.0 and 0.5.0, which ran one `replicate` group per shard.
 // This runs once, until `cluster.json` holds the links. It deletes nothing, so it can be interrupted.
+// The test of an interrupted import in test/app.long.test.ts opens such data.
 import { existsSync, promises as fs } from 'node:fs'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost, replicate, switchable } from '@quorate/runtime'
 import { webSockets } from '@quorate/transport-ws'
-import { storages } from './compose.ts'
-import type { Link } from './links.ts'
-import type { Choice } from './setup.ts'
+import { storages } from '../compose.ts'
+import type { Link } from '../links.ts'
+import type { Choice } from '../setup.ts'
 
 type Links = Record<string, Link>
 
