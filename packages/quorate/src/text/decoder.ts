@@ -4,6 +4,7 @@ import { TextDecoder } from 'node:util'
 
 /** The length of the longest byte order mark. */
 export const MARK_BYTES_MAX = 4
+const LINE_FEED = 0x0a
 
 /** The encodings by their byte order marks, in hex. UTF-32 begins like UTF-16, and is listed only to be refused. */
 const MARKS = Object.entries({
@@ -34,10 +35,15 @@ export function fileDecoder(head: Uint8Array, refuse: Refuse, encoding?: string)
   } catch {
     throw refuse(`cannot be read as ${JSON.stringify(label)}, which is not a supported encoding`)
   }
+  let checksFirstLine = declared === undefined
   return (bytes) => {
-    // UTF-16 without a mark can be valid UTF-8, but has NUL bytes, which text does not.
-    if (declared === undefined && bytes?.includes(0) === true)
-      throw refuse('is not UTF-8 text, because it has NUL bytes')
+    // UTF-16 without a mark can be valid UTF-8, but its separators and line ends have NUL bytes.
+    if (checksFirstLine && bytes !== undefined) {
+      const end = bytes.indexOf(LINE_FEED)
+      checksFirstLine = end === -1
+      if (bytes.subarray(0, checksFirstLine ? undefined : end + 2).includes(0))
+        throw refuse('is not UTF-8 text, because it has NUL bytes')
+    }
     try {
       return decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {

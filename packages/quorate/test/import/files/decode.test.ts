@@ -52,7 +52,8 @@ describe('decodeText', () => {
     expect(await decoded(new Uint8Array(0))).toBe('')
   })
 
-  it('keeps NUL characters if a mark or the user has named the encoding', async () => {
+  it('keeps NUL characters after the first line, or if the encoding is declared', async () => {
+    expect(await decoded(Buffer.from('id\na\0b'))).toBe('id\na\0b')
     expect(await decoded(Buffer.from('a\0b'), 'utf-8')).toBe('a\0b')
     expect(await decoded(Buffer.from('\ufeffa\0b'))).toBe('a\0b')
   })
