@@ -25,7 +25,7 @@ export interface SetStatus {
   readonly leaders: Readonly<Record<NodeId, number>>
   /** Running hosts that should have replicas, but have not registered the kind. */
   readonly notRunningOn: readonly NodeId[]
-  /** Present for a custom store, unless the responding host runs release 0.2.0. */
+  /** Present for a custom store. */
   readonly store?: StoreStatus | undefined
   /** Present while a custom store is resharded. The other fields then describe the shards that serve, old and new. */
   readonly reshard?: ReshardProgress | undefined

@@ -1,8 +1,9 @@
 // A section that runs on another host, behind the same interface as a local section.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
-import type { CallOptions, ErrorCode } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
 import type { Discarded } from './api.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
+import type { ReplyError } from '../protocol/reply.ts'
 import { STATUS, fromJson, toJson } from '../protocol/sections.ts'
 import type { Captured, CutOutcome, SectionRequest } from '../protocol/sections.ts'
 import type { HeldOptions, HoldingSection } from './holds.ts'
@@ -27,8 +28,11 @@ export type RemoteSection = Omit<CutSection, 'clock'> &
 export function bodyOf(name: string, reply: Uint8Array): Uint8Array {
   const body = reply.subarray(1)
   if (reply[0] !== STATUS.failed) return body
-  const { code, message } = fromJson(body) as { code: ErrorCode; message: string }
-  throw new QuorateError(code, `${name}: ${message}`)
+  const { code, message, reason } = fromJson(body) as Pick<
+    ReplyError,
+    'code' | 'message' | 'reason'
+  >
+  throw new QuorateError(code, `${name}: ${message}`, { details: reason ? { reason } : {} })
 }
 
 async function call(

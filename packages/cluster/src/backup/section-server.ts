@@ -3,6 +3,7 @@ import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/c
 import { fairPool } from '@quorate/core/internal'
 import type { CallOptions, FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { replyError } from '../protocol/reply.ts'
 import { isHoldingSection } from './holds.ts'
 import { hasPositions } from './positions.ts'
 import type { PositionedSection } from './positions.ts'
@@ -94,10 +95,8 @@ export class SectionServer {
           toJson({ code: 'CONFLICT', message: 'another restore has begun' }),
         )
       const code = isQuorateError(error) ? error.code : 'STATE_MACHINE_FAILED'
-      return response(
-        STATUS.failed,
-        toJson({ code, message: error instanceof Error ? error.message : String(error) }),
-      )
+      const { message, reason } = replyError(error)
+      return response(STATUS.failed, toJson({ code, message, reason }))
     }
   }
 

@@ -66,9 +66,8 @@ export class PlacementAdmin implements ClusterAdmin {
     if (address === undefined) return this.#sender.change(command, options)
     checkAddress(checkId(id, "a host's id"), address)
     const request = { op: 'set-address', host: id } as const
-    const lack = 'cannot store the address of a joining host'
     try {
-      await this.#sender.askNewer({ ...request, address }, options, lack)
+      await this.#sender.ask({ ...request, address }, options)
       await this.#sender.change(command, options)
     } catch (error) {
       // Otherwise all hosts would keep dialing and accepting a host that is no member.
@@ -103,11 +102,7 @@ export class PlacementAdmin implements ClusterAdmin {
       replicas,
       operation: this.#sender.operation(options),
     } as const
-    checkChanged(
-      decodeChangeResult(
-        await this.#sender.askNewer(request, options, 'cannot change the replication factor'),
-      ),
-    )
+    checkChanged(decodeChangeResult(await this.#sender.ask(request, options)))
   }
 
   async setConsensus(algorithm: string, options: OrderOptions = {}): Promise<void> {
@@ -117,34 +112,21 @@ export class PlacementAdmin implements ClusterAdmin {
     }
     const operation = this.#sender.operation(options)
     const request = { op: 'set-consensus', algorithm, operation } as const
-    try {
-      checkChanged(decodeChangeResult(await this.#sender.ask(request, options)))
-    } catch (cause) {
-      if (!isQuorateError(cause, 'MALFORMED')) throw cause
-      // An old host cannot read the request, but reports the versions of hosts as `version=0.4.0@a`.
-      const report = await this.#sender.ask({ op: 'features' }, options).then(decodeUtf8, () => '')
-      const versions = [...report.matchAll(/"version=([^"@]+)@([^"]+)"/g)].map(
-        ([, version, host]) => `; host ${host} runs ${version}`,
-      )
-      const message = `a host runs an earlier release, which cannot change the consensus algorithm: upgrade all hosts first${versions.sort().join('')}`
-      throw new QuorateError('NOT_SUPPORTED', message, { cause })
-    }
+    checkChanged(decodeChangeResult(await this.#sender.ask(request, options)))
   }
 
   async reshard(shards: number, given: ReshardOptions = {}): Promise<void> {
     // A misspelt `store` would reshard the keys.
     rejectUnknownOptions(given, ['store', 'force', 'operation', 'timeoutMs', 'signal'], 'reshard')
-    const { store, force, ...options } = given
+    const { store, force: _, ...options } = given
     if (!isShardCount(shards)) {
       const message = `the number of shards must be an integer from 1 to ${RESHARD_SHARDS_MAX}, got ${String(shards)}`
       throw new QuorateError('INVALID_ARGUMENT', message)
     }
     if (store !== undefined) checkId(store, 'the name of a store')
     const operation = this.#sender.operation(options)
-    const request = { op: 'reshard', store, shards, force: force === true, operation } as const
-    checkChanged(
-      decodeChangeResult(await this.#sender.askNewer(request, options, 'cannot reshard')),
-    )
+    const request = { op: 'reshard', store, shards, operation } as const
+    checkChanged(decodeChangeResult(await this.#sender.ask(request, options)))
   }
 
   pause(options?: OrderOptions): Promise<void> {
@@ -173,7 +155,7 @@ export class PlacementAdmin implements ClusterAdmin {
 
   async forget(name: string, options: CallOptions = {}): Promise<void> {
     checkId(name, 'a kind or service')
-    await this.#sender.askNewer({ op: 'forget', name }, options, 'has no sets')
+    await this.#sender.ask({ op: 'forget', name }, options)
   }
 }
 
@@ -191,22 +173,6 @@ export class AdminSender<Request extends AnyRequest = never, Change = never> {
       throw new QuorateError('INVALID_ARGUMENT', message)
     }
     return operation
-  }
-
-  /** Sends a request that a host before 0.2.0 may be unable to read. */
-  async askNewer(
-    request: PlacementRequest<Change | PlacementChange> | Request,
-    options: CallOptions,
-    lack: string,
-  ): Promise<Uint8Array> {
-    try {
-      return await this.ask(request, options)
-    } catch (error) {
-      // What this side has written can be read by every host that knows the request.
-      if (!isQuorateError(error, 'MALFORMED')) throw error
-      const message = `a host runs an earlier release, which ${lack}: upgrade all hosts first`
-      throw new QuorateError('NOT_SUPPORTED', message, { cause: error })
-    }
   }
 
   async ask(

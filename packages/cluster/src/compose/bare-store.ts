@@ -10,7 +10,6 @@ import type { PlacedStore } from '../hosts/placed-store.ts'
 import { Suspicion } from '../hosts/suspicion.ts'
 import { withMapHosts } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
-import { errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { ReconcilerHooks } from '../reconcile/context.ts'
 import type { ReconcilerTools } from '../reconcile/reconciler.ts'
@@ -37,8 +36,6 @@ export class BareStore implements PlacedStore {
   readonly router: PeerChannel
   readonly features: HostFeatures
   readonly level: FeatureLevel
-  readonly alwaysHasSets = true
-  readonly callers: Set<NodeId> = new Set()
   routes: PlacedStore['routes'] = { version: 1, ranged: false, route: noShard }
   /** The current hosts. */
   hosts: readonly NodeId[]
@@ -75,10 +72,7 @@ export class BareStore implements PlacedStore {
       mapVersion: () => this.routes.version,
       refresh: () => administration.refresh(),
       rejects,
-      answer: (payload, timeoutMs, from) => {
-        this.callers.add(from)
-        return administration.answer(payload, timeoutMs)
-      },
+      answer: (payload, timeoutMs) => administration.answer(payload, timeoutMs),
     })
     this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })
     this.level = new FeatureLevel(host, name)
@@ -93,10 +87,7 @@ export class BareStore implements PlacedStore {
   }
 
   ask(to: NodeId, request: Parameters<PlacedStore['ask']>[1]): Promise<Reply> {
-    if (request.kind === 'admin') return this.router.ask(to, request)
-    return Promise.resolve(
-      errorReply(0, new QuorateError('NOT_SUPPORTED', 'the cluster has no keys')),
-    )
+    return this.router.ask(to, request)
   }
 
   suspects(): ReadonlySet<NodeId> {

@@ -14,7 +14,6 @@ import type { ClusterStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import type { Lineage } from '../protocol/lineage.ts'
-import { hostsForResizing } from '../map/map-group.ts'
 import { setOf, shardName } from '../map/shards.ts'
 import { OperatedStore } from '../operate/operated-store.ts'
 import { zonesOf } from '../plan/zones.ts'
@@ -139,17 +138,8 @@ export class HostCluster implements Cluster {
     return isStrictlyReady(this.readiness.evaluate())
   }
 
-  /**
-   * Release 0.1.0 does not know sets, so the first set must wait until the hosts have that feature.
-   * Only a confirmed map says which hosts those are. A map that has kinds has passed this check.
-   */
   supportsSets(): boolean {
-    const { store, sets } = this.#parts
-    if (store.alwaysHasSets === true || sets.placement.kinds !== undefined) return true
-    return (
-      sets.isConfirmed &&
-      store.features.allHave('sets', hostsForResizing(sets.placement, this.#deadHosts()))
-    )
+    return true
   }
 
   register<Open extends OpenShard>(kind: ShardKind<Open>): KindHandle<Open> {

@@ -15,9 +15,9 @@ import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'
 import { Reconciler } from '../reconcile/reconciler.ts'
 import type { ReconcilerContext, ReconcilerHooks } from '../reconcile/context.ts'
-import { HostMark } from '../compat/host-mark.ts'
+import { HostMark } from '../hosts/host-mark.ts'
 import { Loss } from '../reconcile/loss.ts'
-import { isResizing, unlistedMapHosts } from '../map/map-group.ts'
+import { unlistedMapHosts } from '../map/map-group.ts'
 import { Rebalancer } from '../rebalance/rebalancer.ts'
 import type { RebalanceOptions, RebalancerContext } from '../rebalance/context.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
@@ -225,10 +225,6 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
     savesInitial = true,
   ): Promise<HeldMap> {
     const machine = parts.mapMachine(initial)
-    machine.onChange(() => {
-      const { placement } = machine
-      if (isResizing(placement) || placement.kinds || placement.zones) identity.excludeLegacyHosts()
-    })
     const replica = await createStoreReplica(host, {
       group,
       consensus,

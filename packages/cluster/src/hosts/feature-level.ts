@@ -6,7 +6,7 @@ import { StoredFact, readFact } from './stored-fact.ts'
 /** Begins the entry of a feature list that has the host's version. */
 export const VERSION_IS = 'version='
 /** The version of a host that reports none. */
-const UNREPORTED = '<=0.2.0'
+const UNREPORTED = 'unknown'
 
 interface Stored {
   readonly features: readonly string[] | undefined

@@ -1,10 +1,9 @@
-// What the hosts of a store know beyond the first 0.0.0 build. Replicas apply the same commands alike, so a
-// new command is proposed only once every host has confirmed that it knows it.
-import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
+// The features that the hosts of a store report. Replicas must apply the same commands alike, so a command that release
+// 0.8.0 lacks may be proposed only once every host has confirmed that it knows it.
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { encodeRequest } from '../protocol/admin.ts'
-import { errorOf } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { AdminMessage } from '../routing/peer-channel.ts'
 import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
@@ -14,7 +13,7 @@ import type { FeatureLevel } from './feature-level.ts'
 import { OldPeers } from './old-peers.ts'
 import type { Suspicion } from './suspicion.ts'
 
-/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. `kept-work`: see ADR 106. `session-rows`: see ADR 118. */
+/** The features of the cluster layer. For `session-rows`, see ADR 118. Every supported host has the others, but 0.8.0 asks for them. */
 const CLUSTER_FEATURES: readonly string[] = [
   'resizing',
   'sets',
@@ -83,7 +82,6 @@ export class HostFeatures {
       features.map((feature) => `${feature}${OF}${host}`),
     )
     const level = this.#context.level?.features
-    // Releases before 0.3.0 take these entries for features that they do not know.
     const facts = [VERSION_IS + VERSION, ...(level ? [LEVEL_IS + level.join()] : [])]
     return [...CLUSTER_FEATURES, ...(this.#context.own ?? []), ...facts, ...others]
   }
@@ -92,6 +90,11 @@ export class HostFeatures {
   versionOf(host: NodeId): string | undefined {
     const features = this.#known.get(host)
     return features ? versionIn(features) : this.#context.level?.versionOf(host)
+  }
+
+  /** Asks a peer for its release. Resolves with `false` if that is too old, or the peer cannot answer yet. */
+  async isSupported(peer: NodeId): Promise<boolean> {
+    return (await this.#read(peer, EARLY_TIMEOUT_MS)) && !this.oldPeers.has(peer)
   }
 
   /** Whether the features of a host are known. */
@@ -232,9 +235,8 @@ export class HostFeatures {
   async #read(host: NodeId, timeoutMs: number): Promise<boolean> {
     const payload = encodeRequest({ op: 'features' })
     const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs, payload })
-    if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false
-    // A host of the first 0.0.0 build cannot read the request, and has no features.
-    const entries = reply.ok ? (JSON.parse(decodeUtf8(reply.body)) as readonly string[]) : []
+    if (!reply.ok) return false
+    const entries = JSON.parse(decodeUtf8(reply.body)) as readonly string[]
     const level = entries.find((one) => one.startsWith(LEVEL_IS) && !one.includes(OF))
     this.#levels.set(host, level?.slice(LEVEL_IS.length).split(','))
     const reported = entries.filter((one) => !one.startsWith(LEVEL_IS))

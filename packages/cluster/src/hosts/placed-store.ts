@@ -24,15 +24,8 @@ export interface PlacedStore {
   }
   readonly router: LeaderRouter
   readonly features: HostFeatures
-  /** Whether no release without sets can run this store. */
-  readonly alwaysHasSets?: boolean
-  /** Hosts that have sent requests here. */
-  readonly callers: ReadonlySet<NodeId>
-  /** Sends a request to a host. Only hosts of release 0.1.0 are asked for a `report`. */
-  ask(
-    to: NodeId,
-    request: AdminMessage | { readonly kind: 'report'; readonly timeoutMs: number },
-  ): Promise<Reply>
+  /** Sends a request to a host. */
+  ask(to: NodeId, request: AdminMessage): Promise<Reply>
   suspects(): ReadonlySet<NodeId>
   /** The hosts that have been unreachable for at least `ms`. */
   awayFor(ms: number): ReadonlySet<NodeId>

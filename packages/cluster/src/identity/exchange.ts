@@ -1,5 +1,5 @@
-// Exchanges host records with connected peers, and recognises peers of release 0.1.0, which have none.
-import { decodeUtf8, isQuorateError } from '@quorate/core'
+// Exchanges host records with connected peers.
+import { isQuorateError } from '@quorate/core'
 import type { GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import { backoffMs, sleep } from '@quorate/core/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -20,8 +20,8 @@ export interface Contact {
   /** Whether it has responded, if only to say that it does not run the store. */
   hasResponded?: boolean
   hello?: Hello | undefined
-  /** Set if it runs release 0.1.0. */
-  legacy?: LegacyPeer | undefined
+  /** Whether it is known to run a release that can share a cluster with this one. */
+  isSupported?: boolean
   /** Whether its consensus messages are delivered. */
   isAdmitted?: boolean
   /** Whether its messages for the shard map are dropped until one side has a snapshot of the map. */
@@ -32,18 +32,7 @@ export interface Contact {
   retries: number
 }
 
-/** What the replicas of a 0.1.0 host show; empty if it was not asked, or runs none. */
-export interface LegacyPeer {
-  readonly hasData?: boolean
-  /** Whether it shares a non-empty group with this host. */
-  readonly sharesData?: boolean
-}
-
-type Update = readonly [Contact, Pick<Contact, 'hello' | 'legacy'>]
-
-interface LegacyReport {
-  readonly replicas: readonly { readonly lastIndex: number; readonly voters: readonly NodeId[] }[]
-}
+type Update = readonly [Contact, Hello | undefined]
 
 /** What an exchange works with. */
 export interface ExchangeContext {
@@ -56,8 +45,6 @@ export interface ExchangeContext {
   ): Promise<{ readonly hello: Hello; readonly onReceived: () => void }>
   /** Checks a peer's hello before it can admit that peer. */
   check(hello: Hello, contact: Contact): Promise<void>
-  /** Whether the data of 0.1.0 peers affects the decision. */
-  needsReports(): boolean
   onChange(): void
 }
 
@@ -71,19 +58,16 @@ export class Exchange {
   readonly #batch: Update[] = []
   #batchDone: Promise<void> = Promise.resolve()
 
-  /** Must be called in the turn that creates the store: a store without this service is taken for release 0.1.0. */
   constructor(context: ExchangeContext) {
     const { host, name } = context.store
     this.#context = context
     this.#service = `kvhost-${name}`
-    // A custom host without `guard` keeps no record, and appears to its peers as release 0.1.0.
-    if (host.guard === undefined) return
     this.#cleanup = [
       host.serve(this.#service, async (request, { from }) => {
         const [contact, hello] = [this.#contact(from), decodeHello(request, from)]
         await context.check(hello, contact)
-        if (this.#isCrowded) await this.#updateInBatch(contact, { hello })
-        else this.#update([[contact, { hello }]])
+        if (this.#isCrowded) await this.#updateInBatch(contact, hello)
+        else this.#update([[contact, hello]])
         const groups = hello.history?.groups.map(([group]) => group) ?? []
         return encodeIdentity((await context.hello(from, contact, groups)).hello)
       }),
@@ -124,10 +108,9 @@ export class Exchange {
   }
 
   #update(updates: readonly Update[]): void {
-    for (const [contact, { hello, legacy }] of updates) {
+    for (const [contact, hello] of updates) {
       contact.hasResponded = true
       contact.hello = hello ?? contact.hello
-      contact.legacy = contact.hello === undefined ? legacy : undefined
     }
     this.#context.onChange()
   }
@@ -152,28 +135,14 @@ export class Exchange {
     const contact = this.#contact(peer)
     contact.retryAtMs = clock.now() + backoffMs(contact.retries, RETRY_MIN_MS, RETRY_MAX_MS)
     try {
-      const found = await this.#identify(peer, () => this.#askRecord(peer, contact, groups))
-      if (this.#isCrowded) await this.#updateInBatch(contact, found)
-      else this.#update([[contact, found]])
-      return (found.hello ?? found.legacy) !== undefined
+      const hello = await this.#askRecord(peer, contact, groups)
+      if (this.#isCrowded) await this.#updateInBatch(contact, hello)
+      else this.#update([[contact, hello]])
+      return hello !== undefined
     } catch (error) {
       logger.debug({ peer, error }, 'a peer did not send its host record')
       return false
     }
-  }
-
-  async #identify(
-    peer: NodeId,
-    askRecord: () => Promise<Hello | undefined>,
-  ): Promise<Pick<Contact, 'hello' | 'legacy'>> {
-    const hello = await askRecord()
-    if (hello !== undefined) return { hello }
-    // Any response to the empty request, although an error, shows that the store runs there.
-    if (!(await this.#call(peer, this.#context.store.service, new Uint8Array(0)))) return {}
-    // A current release may have opened its store between the two calls.
-    const opened = await askRecord()
-    if (opened !== undefined) return { hello: opened }
-    return { legacy: this.#context.needsReports() ? await this.#askReport(peer) : {} }
   }
 
   async #askRecord(
@@ -182,7 +151,7 @@ export class Exchange {
     groups: readonly GroupId[],
   ): Promise<Hello | undefined> {
     const own = await this.#context.hello(peer, contact, groups)
-    const response = await this.#call(peer, this.#service, encodeIdentity(own.hello))
+    const response = await this.#call(peer, encodeIdentity(own.hello))
     if (response === undefined) return undefined
     own.onReceived()
     const hello = decodeHello(response, peer)
@@ -190,22 +159,10 @@ export class Exchange {
     return hello
   }
 
-  async #askReport(peer: NodeId): Promise<LegacyPeer> {
-    const { store } = this.#context
-    const reply = await store.ask(peer, { kind: 'report', ...CALL })
-    // A store with users, which are data, withholds reports from a host that has not started.
-    if (!reply.ok) return reply.error.reason === 'unchecked-host' ? { hasData: true } : {}
-    const { replicas } = JSON.parse(decodeUtf8(reply.body)) as LegacyReport
-    if (replicas.length === 0) return {}
-    const used = replicas.filter(({ lastIndex }) => lastIndex > 0)
-    const sharesData = used.some(({ voters }) => voters.includes(store.host.id))
-    return { hasData: used.length > 0, sharesData }
-  }
-
-  /** Resolves with `undefined` if the peer has no such service. */
-  async #call(peer: NodeId, service: string, request: Uint8Array): Promise<Uint8Array | undefined> {
+  /** Resolves with `undefined` if the peer does not run the store. */
+  async #call(peer: NodeId, request: Uint8Array): Promise<Uint8Array | undefined> {
     try {
-      return await this.#context.store.host.call(peer, service, request, CALL)
+      return await this.#context.store.host.call(peer, this.#service, request, CALL)
     } catch (error) {
       if (isQuorateError(error, 'UNAVAILABLE')) return undefined
       throw error

@@ -30,7 +30,7 @@ const HINTS: Partial<Record<keyof Layout, string>> = {
   shards: '; to change the number of hash shards, then call admin.reshard ("quorate reshard")',
   members: '; to add hosts, join them to a managed store',
   placement:
-    '; if its table was changed by with() up to release 0.3.0, add keepOwners: false to that change',
+    '; if the release that created the store moved owners in with(), add keepOwners: false to that change',
 }
 
 /** How `given` differs from the layout of `owner`, with both values. Hosts that bootstrap must agree on everything. */

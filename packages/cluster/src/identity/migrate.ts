@@ -1,6 +1,6 @@
-// The first record of a disk: empty, or derived from the groups that release 0.1.0 or a repair has left.
+// Derives the first record of a disk that has groups but no record, as after a repair.
 import type { GroupId } from '@quorate/core'
-import { readMarkerGroups } from '../compat/marker-groups.ts'
+import { readMarkerGroups } from '../stored-formats/marker-groups.ts'
 import type { HostRecord } from './record.ts'
 
 /** What a storage holds. */

@@ -4,12 +4,12 @@ import type { HostStorage, NodeId } from '@quorate/core'
 import { readHostRecord, writeHostRecord } from '@quorate/runtime/internal'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
-import { SOME_DISK, decodeRecord, diskOf, encodeRecord } from './record.ts'
+import { SOME_DISK, decodeRecord, diskOf, encodeIdentity } from './record.ts'
 import type { HostRecord } from './record.ts'
 
 /** What a stopped host has recorded about its cluster. */
 export interface KvRecoveryState {
-  /** Identifies the cluster: the lists of its hosts overlap. Empty on a host of release 0.1.0. */
+  /** Identifies the cluster: the lists of its hosts overlap. Empty if the host has not learnt it yet. */
   readonly cluster: readonly string[]
   /** The ids of the cluster's recoveries, oldest first. */
   readonly recoveries: readonly string[]
@@ -119,7 +119,7 @@ export async function beginRecovery(
   await writeHostRecord(
     storage,
     name,
-    encodeRecord({ ...record, ...cleared, recoveries, recoveredWithout, state: 'recovering' }),
+    encodeIdentity({ ...record, ...cleared, recoveries, recoveredWithout, state: 'recovering' }),
   )
 }
 
@@ -128,7 +128,7 @@ export async function finishRecovery(storage: HostStorage, name: string): Promis
   const record = await read(storage, name)
   // The recovered map may lack the shards of a reshard, and a later reshard then uses their numbers again.
   const heldShards = record.heldShards === undefined ? undefined : 0
-  await writeHostRecord(storage, name, encodeRecord({ ...record, heldShards, state: 'joining' }))
+  await writeHostRecord(storage, name, encodeIdentity({ ...record, heldShards, state: 'joining' }))
 }
 
 function sorted(hosts: readonly NodeId[]): readonly NodeId[] {

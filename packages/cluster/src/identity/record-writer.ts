@@ -1,5 +1,5 @@
 // Writes a host record, one write at a time, and combines changes that arrive meanwhile.
-import { encodeRecord } from './record.ts'
+import { encodeIdentity } from './record.ts'
 import type { HostRecord, StoredHistory } from './record.ts'
 
 /** The latest and the durable version of a host record. */
@@ -35,7 +35,7 @@ export class RecordWriter {
     const done = this.#lane.then(async () => {
       if (!this.isDirty) return
       const record = this.latest
-      await this.#write(encodeRecord(record))
+      await this.#write(encodeIdentity(record))
       this.#durable = record
       this.#onDurable()
     })
@@ -49,7 +49,7 @@ export class RecordWriter {
       const { isDirty, latest } = this
       if (!isDirty && JSON.stringify(history) === JSON.stringify(latest.history)) return
       const record = { ...latest, history }
-      await this.#write(encodeRecord(record))
+      await this.#write(encodeIdentity(record))
       this.#durable = record
       this.latest = { ...this.latest, history }
       if (isDirty) this.#onDurable()

@@ -4,6 +4,7 @@ import type { NodeId } from '@quorate/core'
 import type { HistoryReport, StoredHistory as CheckedHistory } from '@quorate/runtime/internal'
 import type { StoredRestore } from '../hosts/restore-register.ts'
 import { laterMark } from '../protocol/restore-state.ts'
+import { withoutDatabaseNotice } from '../stored-formats/database-notice.ts'
 import { laterBackup } from './last-backup.ts'
 import type { LastBackup } from './last-backup.ts'
 import type { Layout } from './layout.ts'
@@ -53,10 +54,8 @@ export interface HostRecord extends StoredRestore {
   readonly heldShards?: number | undefined
   /** The ids of the cluster's recoveries from quorum loss, oldest first. Only hosts with equal lists work together. */
   readonly recoveries?: readonly string[] | undefined
-  /** The lost hosts of each recovery. Release 0.7.0 and earlier did not record them. */
+  /** The lost hosts of each recovery. A stored record may lack those of earlier recoveries. */
   readonly recoveredWithout?: readonly (readonly NodeId[])[] | undefined
-  /** Whether the cluster has used a command that release 0.1.0 would ignore. Hosts without a record are then rejected. */
-  readonly excludesLegacy?: true | undefined
   /** Every consensus algorithm that the cluster has used, the initial one first; absent until its first change. */
   readonly algorithms?: readonly string[] | undefined
   /** Whether the keys have been resharded. The options of hosts may then name any number of shards. */
@@ -99,7 +98,8 @@ export interface Hello {
   readonly lacksFlag?: string | undefined
   /** Whether it obeys the mark of a restore. Release 0.8.0 omits it. */
   readonly obeysRestores?: true | undefined
-  /** Absent up to release 0.2.0. */
+  /** The release that it runs. Release 0.8.0 omits it. */
+  readonly version?: string | undefined
   readonly history?: HistoryReport | undefined
 }
 
@@ -160,7 +160,6 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
     layout: own.layout ?? record.layout,
     recoveries: own.recoveries ?? record.recoveries,
     recoveredWithout: own.recoveredWithout ?? record.recoveredWithout,
-    excludesLegacy: own.excludesLegacy ?? record.excludesLegacy,
     isResharded: own.isResharded ?? record.isResharded,
     grownBy: own.grownBy ?? record.grownBy,
   }
@@ -197,21 +196,10 @@ export function encodeIdentity(value: HostRecord | Hello): Uint8Array {
   return encodeUtf8(JSON.stringify(value))
 }
 
-/** Releases up to 0.7.0 cannot read records on disk. They refuse to start with `halted`, and print it. The text is stored, so it must not change. */
-const NEEDS_DATABASE =
-  'it keeps records on disk, which this release cannot read: start the newer release again. To downgrade, first start that once with --records memory (records: "memory", or leaveDatabase)'
-
-/** The bytes of a record on disk. */
-export function encodeRecord(record: HostRecord): Uint8Array {
-  const { halted = record.databases && NEEDS_DATABASE } = record
-  return encodeIdentity({ ...record, halted })
-}
-
 /** @throws QuorateError `STORAGE_CORRUPT` */
 export function decodeRecord(bytes: Uint8Array): HostRecord {
   const record = parse<HostRecord>(bytes)
-  if (isRecord(record))
-    return record.halted === NEEDS_DATABASE ? { ...record, halted: undefined } : record
+  if (isRecord(record)) return withoutDatabaseNotice(record)
   const message = 'the host record is unreadable: empty the data directory, and the host rejoins'
   throw new QuorateError('STORAGE_CORRUPT', message)
 }

@@ -12,7 +12,7 @@ export function inNextEpoch(held: ShardPlacement): ShardPlacement {
 
 /**
  * The first voters of a shard that the store began with. The map decides: changed options would create a second group, or make
- * a first voter give up its vote. If a release before 0.1.0 has ended the first epoch, only the options know them, provided that
+ * a first voter give up its vote. If a later epoch of the map does not record them, only the options know them, provided that
  * `replicas` is unchanged. Otherwise there are none, and a late voter joins.
  *
  * @param initial - the map that this host's options give

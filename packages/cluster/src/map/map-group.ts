@@ -15,7 +15,7 @@ export function unlistedMapHosts({ hosts, map }: ShardMap): readonly NodeId[] {
   return map?.hosts.filter((id) => hosts[id] === undefined) ?? []
 }
 
-/** The hosts that have to know a command of the map: the listed ones, and those of the map that only `mapHosts` names. */
+/** All hosts of the cluster: the listed ones, and those of the map that only `mapHosts` names. */
 export function withMapHosts({ hosts, map }: ShardMap): readonly NodeId[] {
   return [...new Set([...Object.keys(hosts), ...(map?.hosts ?? [])])]
 }
@@ -65,20 +65,14 @@ export function isMapHost({ map }: ShardMap, id: NodeId): boolean {
 }
 
 /**
- * The hosts that must support a change of group sizes. A lost host that is being drained cannot be upgraded or asked, and must
- * not block its own removal.
+ * The hosts that must agree to a reshard or to another algorithm. A lost host that is being drained cannot be asked, and does
+ * not count.
  */
-export function hostsForResizing(
+export function hostsToAsk(
   placement: ShardMap,
   dead: ReadonlySet<NodeId> | undefined,
 ): readonly NodeId[] {
   return withMapHosts(placement).filter(
     (id) => placement.hosts[id] !== 'draining' || dead?.has(id) !== true,
   )
-}
-
-/** Whether a map shows the effect of a command of the feature `resizing`. */
-export function isResizing({ replicationFactor, map }: ShardMap): boolean {
-  const shrinks = map?.move !== undefined && map.move.to.length < map.hosts.length
-  return shrinks || replicationFactor !== undefined
 }

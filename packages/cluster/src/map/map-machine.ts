@@ -16,7 +16,8 @@ import { isAlgorithmName, isRangeJson, isZone } from '../protocol/shard-map.ts'
 import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { canonicalMap } from './canonical-map.ts'
 import { inNextEpoch } from './first-voters.ts'
-import { isMapChange, isResizing, mapChanged } from './map-group.ts'
+import { CHECKSUM_MASKS } from '../stored-formats/map-checksums.ts'
+import { isMapChange, mapChanged } from './map-group.ts'
 import { isReshardChange, isWholeReshardChange, reshardChanged } from './reshard-changes.ts'
 import { isSetChange, isWholeSetChange, pruned, setChanged } from './set-changes.ts'
 import {
@@ -171,9 +172,8 @@ export class MapMachine implements StateMachine {
     const bytes = encodeUtf8(
       JSON.stringify({ ...canonicalMap(this.#placement), operations, ...kept }),
     )
-    const format = formatOf(this.#placement, kept !== undefined)
     // Not a generator, which would read the state only when its first chunk is asked for.
-    return [encodeUtf8(`${checksumOf(bytes, MASKS[format])}\n`), bytes]
+    return [encodeUtf8(`${checksumOf(bytes)}\n`), bytes]
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -182,7 +182,7 @@ export class MapMachine implements StateMachine {
     const bytes = writer.finish()
     const body = bytes.subarray(9)
     const checksum = decodeUtf8(bytes.subarray(0, 8))
-    if (Object.values(MASKS).every((mask) => checksum !== checksumOf(body, mask))) {
+    if ([0, ...CHECKSUM_MASKS].every((mask) => checksum !== checksumOf(body, mask))) {
       throw new QuorateError('MALFORMED', 'a placement with a bad checksum')
     }
     this.#placement = decodeShardMap(body)
@@ -235,28 +235,7 @@ export class MapMachine implements StateMachine {
   }
 }
 
-/**
- * Early 0.0.0 builds would ignore users, 0.1.0 sets and resizing, 0.2.0 zones, 0.4.0 a change of algorithm, and 0.5.0
- * a reshard. The mask of the checksum makes them refuse such a snapshot.
- */
-const MASKS = {
-  first: 0,
-  users: 0xffff_ffff,
-  sets: 0x5e75_5e75,
-  zones: 0x20e5_20e5,
-  consensus: 0xc025_c025,
-  reshards: 0x2e5a_2e5a,
-}
-
-/** The newest feature of a map that an earlier release lacks. */
-export function formatOf(map: ShardMap, hasUsers: boolean): keyof typeof MASKS {
-  const { reshards, consensus, zones, kinds } = map
-  if (reshards !== undefined) return 'reshards'
-  if (consensus !== undefined) return 'consensus'
-  return zones ? 'zones' : kinds || isResizing(map) ? 'sets' : hasUsers ? 'users' : 'first'
-}
-
-function checksumOf(bytes: Uint8Array, mask: number): string {
+function checksumOf(bytes: Uint8Array, mask: number = 0): string {
   return ((crc32c(bytes) ^ mask) >>> 0).toString(16).padStart(8, '0')
 }
 

@@ -17,7 +17,7 @@ const GROUP_OUTAGES = [
   },
   {
     state: 'leaderless',
-    // Log alerts written for 0.3.0 match only "quorum lost" and "quorum restored".
+    // One alert on "quorum lost" and "quorum restored" matches both kinds of outage.
     began:
       'no leader: these groups are unavailable although a majority of their hosts runs; look for overload, packet loss, and full or damaged disks (same effect as quorum lost)',
     ended: 'leader elected: quorum restored',

@@ -115,7 +115,7 @@ export class QuorumCheck {
     this.#host
       .call(id, SERVICE, new Uint8Array(0), options)
       .then((response) => record(JSON.parse(decodeUtf8(response)) as [GroupId, QuorumRole][]))
-      // The peer is unreachable, or lacks the service, as 0.3.0 does.
+      // The peer is unreachable, or does not run the service.
       .catch(() => record([]))
   }
 }

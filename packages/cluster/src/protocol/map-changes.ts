@@ -10,10 +10,10 @@ export type PlacementChange =
       readonly type: 'host'
       readonly id: NodeId
       readonly state: HostState | 'gone'
-      /** The zone of a joining host. Ignored until the map has zones, because releases before 0.3.0 ignore it. */
+      /** The zone of a joining host. It is ignored until the map has zones. Logs are replayed by this rule, so it must not change. */
       readonly zone?: string | undefined
     }
-  /** Records the zone of a host. Needs the feature `zones`. */
+  /** Records the zone of a host. */
   | { readonly type: 'zone'; readonly id: NodeId; readonly zone: string }
   | {
       readonly type: 'plan'
@@ -26,7 +26,7 @@ export type PlacementChange =
     }
   | { readonly type: 'complete' | 'cancel'; readonly shard: ShardId; readonly move: number }
   | { readonly type: 'pause'; readonly paused: boolean }
-  /** Sets the replication factor. Needs the feature `resizing`. */
+  /** Sets the replication factor. */
   | { readonly type: 'replicas'; readonly replicas: number }
   /** Sets the algorithm of all groups. Every host must have passed the request `consensus-check`. */
   | { readonly type: 'consensus'; readonly algorithm: string }
@@ -62,7 +62,7 @@ export type MapChange =
       readonly reason: string
       readonly dead?: NodeId | undefined
     }
-  /** Plans to remove voters without replacing them. Needs the feature `resizing`. */
+  /** Plans to remove voters without replacing them. */
   | { readonly type: 'map-shrink'; readonly to: readonly NodeId[]; readonly reason: string }
   | { readonly type: 'map-complete' | 'map-cancel'; readonly move: number }
 
@@ -76,7 +76,7 @@ export function decodeChangeResult(bytes: Uint8Array): ShardMapResult {
   return JSON.parse(decodeUtf8(bytes)) as ShardMapResult
 }
 
-/** A change of kinds and sets. Each needs the feature `sets`. */
+/** A change of kinds and sets. */
 export type SetChange =
   | {
       readonly type: 'set-register'

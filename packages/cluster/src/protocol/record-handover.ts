@@ -18,10 +18,7 @@ export type HandoverRequest =
       readonly entry: HandoverEntry
       readonly data?: Uint8Array | undefined
     }
-  /**
-   * Begins a feed on the responding replica, and responds with a {@link FeedPosition}. Release 0.6.0 ignores `selection`,
-   * and refuses the request for a new shard with `CONFLICT`.
-   */
+  /** Begins a feed on the responding replica, and responds with a {@link FeedPosition}. */
   | ({ readonly op: 'follow'; readonly selection?: FeedSelection | undefined } & Pick<
       Reshard,
       'hash' | 'to'
@@ -34,7 +31,7 @@ export interface FeedPosition {
   readonly feed: string
   /** The number of pages before this one. */
   readonly page: number
-  /** Confirms the `selection` of the request. */
+  /** Confirms the `selection` of the request. Release 0.8.0 copies everything without it. */
   readonly isSelective?: true | undefined
 }
 

@@ -26,7 +26,7 @@ export type Reply =
   | { readonly ok: true; readonly mapVersion: number; readonly body: Uint8Array }
   | { readonly ok: false; readonly mapVersion: number; readonly error: ReplyError }
 
-/** Releases before 0.3.0 reject additional bytes, so values of the epoch field from here on encode a reason. */
+/** Values of the epoch field from here on encode a reason. */
 const FIRST_REASON = 2 ** 52
 
 /** Appends a reply. */

@@ -37,7 +37,7 @@ export interface ShardPlacement {
   /**
    * Initial members of a shard that was created at bootstrap.
    *
-   * Present from the second shard version on, except that releases before 0.1.0 do not record them.
+   * Present from the second shard version on. A stored map may lack them.
    */
   readonly firstVoters?: readonly NodeId[] | undefined
   /** Hosts that have given up a replica of the shard, and so never bootstrap its group. */
@@ -72,7 +72,7 @@ export interface ShardMap {
   readonly shards: readonly ShardPlacement[]
   /** The hosts, in order of name. */
   readonly hosts: Readonly<Record<NodeId, HostState>>
-  /** The zones that hosts have recorded. Present once any host has, which needs the feature `zones`. */
+  /** The zones that hosts have recorded. Present once any host has. */
   readonly zones?: Readonly<Record<NodeId, string>> | undefined
   /** Whether automatic moves are paused. */
   readonly paused: boolean
@@ -82,7 +82,7 @@ export interface ShardMap {
   readonly users?: number | undefined
   /** The version with which all users were removed. */
   readonly usersRemoved?: number | undefined
-  /** The kinds and services that hosts have registered. Present once any was, which needs the feature `sets`. */
+  /** The kinds and services that hosts have registered. Present once any was. */
   readonly kinds?: readonly RecordedKind[] | undefined
   /** The sets of shards besides the store's own, in order of id. */
   readonly sets?: readonly PlacedSet[] | undefined

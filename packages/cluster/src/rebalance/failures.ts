@@ -10,7 +10,6 @@ import type { ShardMap } from '../protocol/shard-map.ts'
 import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
 import type { DiskRoom } from './disk-room.ts'
 
-const NONE: FailedReplicas = { shards: [], isUnsound: false }
 /** A move is abandoned once its new replica has applied nothing on a stalled host for so long. */
 const STALL_PATIENCE_MS = 10_000
 
@@ -177,8 +176,7 @@ export class Failures {
     const { code } = reply.error
     // A refusal with a version of the map is from a running store, such as one that has to confirm this host first.
     if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'
-    // A host from before release 0.1.0 refuses the request.
-    return code === 'MALFORMED' ? NONE : undefined
+    return undefined
   }
 
   /** The hosts, by shard, whose replica has failed at least this many milliseconds ago. */

@@ -5,7 +5,6 @@ import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { THE_MAP } from '../protocol/admin.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
 import type { MapMove, ShardMap } from '../protocol/shard-map.ts'
-import { hostsForResizing } from '../map/map-group.ts'
 import { planMap, planMapShrink } from '../plan/map-planner.ts'
 import type { MapPlanOptions } from '../plan/map-planner.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
@@ -64,27 +63,18 @@ export async function rebalanceMap(
   )
   if (planned === undefined) {
     await removeStrays(context)
-    return shrink(context, dead)
+    return shrink(context)
   }
   if (planned.to.some((id) => placement.hosts[id] === undefined)) return
   await context.change({ type: 'map-plan', ...planned })
 }
 
 /** Removes hosts that are draining or in a crowded zone, if no other host can replace them. */
-async function shrink(
-  { reconciler, replicas, change, plan }: MapRebalancerContext,
-  dead: ReadonlySet<NodeId>,
-): Promise<Obstacle | void> {
-  const found = await plan((placement, options) => {
-    const smaller = planMapShrink(placement, { ...options, replicas })
-    return smaller && { planned: smaller, hosts: hostsForResizing(placement, dead) }
-  })
-  if (found === undefined) return
-  const { planned, hosts } = found
-  if (await reconciler.allHave('resizing', hosts)) return change({ type: 'map-shrink', ...planned })
-  return {
-    cause: 'not all hosts have confirmed that they can shrink the map: start or upgrade them',
-  }
+async function shrink({ replicas, change, plan }: MapRebalancerContext): Promise<void> {
+  const planned = await plan((placement, options) =>
+    planMapShrink(placement, { ...options, replicas }),
+  )
+  if (planned !== undefined) await change({ type: 'map-shrink', ...planned })
 }
 
 /**

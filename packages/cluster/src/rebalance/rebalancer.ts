@@ -268,11 +268,6 @@ export class Rebalancer {
     const { reconciler, map, options, store, mapHostsAsked, replicas } = this.#context
     const { replicationFactor } = this.#placement
     const detector = this.#detector
-    // Release 0.1.0 would ignore the commands of sets, and 0.2.0 those of zones, so such hosts must not get the map.
-    const older = ({ kinds, zones, hosts }: ShardMap): readonly NodeId[] =>
-      kinds || zones
-        ? Object.keys(hosts).filter((id) => !store.features.allHave(zones ? 'zones' : 'sets', [id]))
-        : []
     const context: MapRebalancerContext = {
       reconciler,
       replica: map.replica,
@@ -284,7 +279,7 @@ export class Rebalancer {
       plan: (planner) =>
         detector.planWithFreshReports((current) => {
           const { failed, suspects, slow, full, zones } = detector.planOptions(dead)
-          const unsound = new Set([...detector.reports.unsound, ...older(current)])
+          const { unsound } = detector.reports
           const stopped = failed?.get(THE_MAP)
           return planner(current, { dead, suspects, stopped, unsound, slow, full, zones })
         }),

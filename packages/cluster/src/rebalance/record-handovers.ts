@@ -1,6 +1,6 @@
 // Copies records between the shards of a custom store. The text of the records is opaque here, so the leader of the map
 // need not run the store.
-import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { BucketSums, firstPage, pageLength, retry } from '@quorate/runtime/internal'
@@ -101,12 +101,12 @@ interface Source {
 class RecordCopy implements ShardCopy {
   readonly #shards: RecordHandovers
   readonly #step: ReshardStep
-  #token: string
+  readonly #token: string
   /** The number of pieces that each target has. */
   readonly #pieces = new Map<ShardId, number>()
   #sources: readonly Source[] = []
   /** Whether the targets keep what an earlier attempt has copied, and get only the differences. */
-  #continues: boolean
+  readonly #continues: boolean
 
   constructor(shards: RecordHandovers, step: ReshardStep, token: string) {
     this.#shards = shards
@@ -123,12 +123,7 @@ class RecordCopy implements ShardCopy {
   }
 
   async copyWhileServed(): Promise<void> {
-    if (this.#continues) {
-      if (await this.#followDifferences()) return
-      this.#continues = false
-      this.#token += '/all'
-      await this.fence()
-    }
+    if (this.#continues) return this.#followDifferences()
     this.#sources = await this.#follow(this.#step.sources)
     // Every source is read in each round, because a feed that is not read expires.
     while (this.#sources.some(isScanning)) await this.#copyRound(this.#sources)
@@ -166,15 +161,13 @@ class RecordCopy implements ShardCopy {
 
   /**
    * Deletes the buckets in which the targets differ from the sources, and leaves their copy to {@link copyRest}.
-   * Resolves with `false` if a host of release 0.6.0 cannot compare its shard.
    */
-  async #followDifferences(): Promise<boolean> {
+  async #followDifferences(): Promise<void> {
     const { sources, targets } = this.#step
     await this.seal()
     // If a late duplicate of the fence followed another attempt, the missing piece would keep the target closed.
     await forEvery(targets, (shard) => this.#install(shard, '[]\n'))
-    const digests = await this.#select([...sources, ...targets], { type: 'digests' })
-    if (digests === undefined) return false
+    const digests = await this.#follow([...sources, ...targets], { type: 'digests' })
     const sums = new BucketSums()
     await this.#scan(digests, (some) =>
       forEvery(some, async (source) => {
@@ -184,12 +177,9 @@ class RecordCopy implements ShardCopy {
       }),
     )
     const buckets = sums.differing()
-    const deletions = await this.#select(targets, { type: 'deletions', buckets })
-    if (deletions === undefined) return false
+    const deletions = await this.#follow(targets, { type: 'deletions', buckets })
     await this.#scan(deletions, (some) => this.#copyRound(some))
-    const copies = await this.#select(sources, { type: 'copies', buckets })
-    this.#sources = copies ?? []
-    return copies !== undefined
+    this.#sources = await this.#follow(sources, { type: 'copies', buckets })
   }
 
   #follow(shards: readonly ShardId[], selection?: FeedSelection): Promise<Source[]> {
@@ -199,20 +189,6 @@ class RecordCopy implements ShardCopy {
       position: await this.#shards.ask<FeedPosition>(shard, { op: 'follow', hash, to, selection }),
       rest: '',
     }))
-  }
-
-  /** Resolves with `undefined` unless all shards have accepted the selection. */
-  async #select(
-    shards: readonly ShardId[],
-    selection: FeedSelection,
-  ): Promise<Source[] | undefined> {
-    try {
-      const feeds = await this.#follow(shards, selection)
-      return feeds.every(({ position }) => position.isSelective) ? feeds : undefined
-    } catch (error) {
-      if (isQuorateError(error, 'CONFLICT')) return undefined
-      throw error
-    }
   }
 
   /** Calls `read` with a few feeds at a time, until all have ended. */

@@ -5,7 +5,6 @@
 // completes a step that a crash has interrupted, or that a forced recovery has partly undone.
 import { defined } from '@quorate/core'
 import type { Counter, Epoch, NodeId, ShardId } from '@quorate/core'
-import { askJson } from '../hosts/placed-store.ts'
 import { placementOf } from '../map/shards.ts'
 import type { ShardStage } from '../protocol/record-handover.ts'
 import { isInLayout, isRunning, reshardsOf, shardsIn, subjectOf } from '../protocol/reshard.ts'
@@ -26,7 +25,6 @@ import type { Obstacle } from './stuck-moves.ts'
 
 /** Old shards stay this long, so that a client can still learn the outcome of a call whose response was lost. */
 const RETIRE_AFTER_MS = 600_000
-const STORE_MAP_TIMEOUT_MS = 5_000
 
 interface ResharderContext extends Pick<RebalancerContext, 'store' | 'reconciler' | 'map'> {
   readonly groups: GroupClient
@@ -186,29 +184,12 @@ export class Resharder {
         copied.add(bytes)
       },
     })
-    if (phase === 'serving' && number === 0) await this.#excludeEarlierReleases()
     if (phase === 'serving') await this.#makeRoom(copy, reshard, number)
     let floor = phase === 'opened' ? await this.#sealAgain(reshard, number) : 0
     if (parts.targets.length > 0) floor = await handOver(copy, floor)
     if (number >= reshard.floors.length)
       await groups.changeMap({ type: 'reshard-step', id: reshard.id, step: number, floor })
     await forEvery(parts.sources, (shard) => shards.clear(shard))
-  }
-
-  /**
-   * Waits until the replicas of the map have a snapshot with the reshard, which release 0.5.0 refuses. A failed host must
-   * not stop the reshard: it takes that snapshot when it catches up.
-   */
-  async #excludeEarlierReleases(): Promise<void> {
-    const { store, map, reconciler, groups } = this.#context
-    const { voters, learners } = map.replica.consensus().membership
-    const others = [...voters, ...learners].filter(
-      (id) => id !== store.host.id && store.host.reachable(id),
-    )
-    await Promise.allSettled(
-      others.map((id) => askJson(store, id, { op: 'store-map' }, STORE_MAP_TIMEOUT_MS)),
-    )
-    await reconciler.mapFormat.confirm(groups.callOptions)
   }
 
   /** Repeats the seals that a forced recovery may have undone, and resolves with the highest revision of the old shards. */

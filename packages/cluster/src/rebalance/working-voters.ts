@@ -1,6 +1,6 @@
 // The rule for every change of voters, in key shards, sets and the shard map: a voter counts only if it makes progress.
 // The replicas are asked themselves, because a leader sees neither their applies nor, at first, the loss of a disk.
-import { decodeUtf8, isQuorateError } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
 import type { LogIndex, NodeId, ShardId } from '@quorate/core'
 import { lackMajority } from '../plan/planner.ts'
 import type { ReplicaProgress } from '../protocol/admin.ts'
@@ -98,8 +98,7 @@ export async function problemOf(
   try {
     const answer = await reconciler.ask(host, request, SHORT_ANSWER_MS)
     return (JSON.parse(decodeUtf8(answer)) as ReplicaProgress).problem
-  } catch (error) {
-    // Hosts up to 0.2.0 refuse the request. They count, or nothing could move during an upgrade.
-    return isQuorateError(error, 'MALFORMED') ? undefined : 'silent'
+  } catch {
+    return 'silent'
   }
 }

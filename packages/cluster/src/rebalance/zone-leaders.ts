@@ -131,7 +131,7 @@ export class ZoneLeaders {
   /**
    * The hosts that could take over the map. Reads and writes do not wait for the map's leader, so it moves last, and only in
    * a healthy cluster: a new leader restarts `replaceAfterMs`, so a host that kept crashing and regaining the map would
-   * postpone every repair. A candidate must have the option itself, since release 0.3.0 would spread the leaders again.
+   * postpone every repair. A candidate must have the option itself, or it would spread the leaders again.
    */
   #planMap(placement: ShardMap): readonly NodeId[] | undefined {
     const { detector, map } = this.#context

@@ -1,10 +1,10 @@
 // Records a new consensus algorithm in the shard map, once every host has confirmed that it can run it. Unlike the features of
 // a release, that depends on a host's options, so the hosts are asked each time.
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { askJson } from '../hosts/placed-store.ts'
 import { algorithmNames } from '../identity/algorithms.ts'
-import { hostsForResizing } from '../map/map-group.ts'
+import { hostsToAsk } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
@@ -43,7 +43,7 @@ export async function proposeConsensus(
   if (known !== undefined) return encodeAnswerJson(known)
   const { placement } = machine
   const used = context.usedAlgorithms()
-  // A command that changes nothing must not prevent a rollback to an earlier release.
+  // A command that changes nothing succeeds also while a host is down.
   if (used === undefined && algorithm === context.consensus.name)
     return encodeAnswerJson({ ok: true, version: placement.version })
   const { role, leader } = replica.consensus()
@@ -51,7 +51,7 @@ export async function proposeConsensus(
   // All hosts have confirmed such an algorithm before. A host that has failed since must not prevent a reversal.
   const wasUsed = used?.includes(algorithm) === true
   await Promise.all(
-    hostsForResizing(placement, rebalancer?.lostHosts).map(async (host) => {
+    hostsToAsk(placement, rebalancer?.lostHosts).map(async (host) => {
       const objection = await objectionOf(context, host, algorithm, timeoutMs / 2)
       if (objection === null || (objection === undefined && wasUsed)) return
       const reason = objection ?? 'it does not respond; start it, or remove it from the cluster'
@@ -93,9 +93,6 @@ function objectionOf(
   ask: typeof askStarting = askJson,
 ): Promise<string | null | undefined> {
   return ask<string | null>(store, host, { op: 'consensus-check', algorithm }, timeoutMs).catch(
-    (error: unknown) =>
-      isQuorateError(error, 'MALFORMED')
-        ? 'it runs release 0.4.0 or earlier; upgrade it first'
-        : undefined,
+    () => undefined,
   )
 }

@@ -1,5 +1,5 @@
 // Keeps this host's copy of the shard map and its routes current, and finds the hosts of the map's group.
-import { QuorateError, compareIds, decodeUtf8, isId, isQuorateError } from '@quorate/core'
+import { QuorateError, compareIds, decodeUtf8, isId } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { finishesWithin } from '@quorate/core/internal'
 import { encodeRequest } from '../protocol/admin.ts'
@@ -132,16 +132,8 @@ export class MapFollower {
     operation?: string,
   ): Promise<ShardMap> {
     const payload = encodeRequest({ op: 'set-change', command, operation })
-    const answer = await this.#context.store.router
-      .admin(this.mapRoute, payload, options, command.type)
-      .catch((cause: unknown) => {
-        if (!isQuorateError(cause, 'MALFORMED')) throw cause
-        throw new QuorateError(
-          'NOT_SUPPORTED',
-          'a host runs an earlier release, which has no sets: upgrade all hosts first',
-          { cause },
-        )
-      })
+    const { router } = this.#context.store
+    const answer = await router.admin(this.mapRoute, payload, options, command.type)
     const result = decodeChangeResult(answer)
     if (!result.ok) throw new QuorateError('CONFLICT', result.message)
     return this.fetch(options, false)
@@ -179,7 +171,7 @@ export class MapFollower {
     const { store, initial, known } = this.#context
     const placed = [...Object.keys(initial.hosts), ...Object.keys(this.#placement.hosts)]
     // A host without data knows only the founding hosts, and all of them may have left.
-    const peers = store.host.reachablePeers?.() ?? store.callers
+    const peers = store.host.reachablePeers()
     const hosts = new Set([...this.mapRoute.members, ...known, ...placed, ...peers])
     return [...hosts].filter((host) => host !== store.host.id)
   }

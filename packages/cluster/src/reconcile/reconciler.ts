@@ -24,7 +24,6 @@ import { ConsensusChanger } from './consensus-changer.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { MapFollower } from './map-follower.ts'
 import type { MapListener } from './map-follower.ts'
-import { MapFormat } from './map-format.ts'
 import { MapReplica } from './map-replica.ts'
 import { jobReport } from './replica-progress.ts'
 import { SetRecords } from './set-records.ts'
@@ -54,7 +53,6 @@ export class Reconciler implements Administration {
   readonly sets: LocalSets
   readonly setReplicas: SetReplicas
   readonly setRecords: SetRecords
-  readonly mapFormat: MapFormat
   readonly #context: ReconcilerContext
   readonly #mapReplica: MapReplica
   readonly #hooks: ReconcilerHooks
@@ -66,7 +64,6 @@ export class Reconciler implements Administration {
   #stopRecording: (() => Promise<void>) | undefined
 
   constructor(context: ReconcilerContext, extend: (tools: ReconcilerTools) => ReconcilerHooks) {
-    this.mapFormat = new MapFormat(context)
     const follower = new MapFollower(context, this.#listener(context.store))
     const mapReplica = new MapReplica(context, follower)
     const hooks = extend({
@@ -83,7 +80,6 @@ export class Reconciler implements Administration {
       follower,
       replicas,
       mapReplica,
-      mapFormat: this.mapFormat,
       setReplicas,
       setRequests,
       hooks,
@@ -129,10 +125,7 @@ export class Reconciler implements Administration {
   followMap(): void {
     const { machine } = this.#context.map() ?? {}
     if (machine === undefined) return
-    const follow = (): void => {
-      this.follower.install(machine.placement)
-      this.mapFormat.update()
-    }
+    const follow = (): void => this.follower.install(machine.placement)
     machine.onChange(follow)
     follow()
   }
@@ -189,7 +182,6 @@ export class Reconciler implements Administration {
     this.follower.close()
     this.#changer.close()
     this.#timer?.cancel()
-    await this.mapFormat.close()
     await this.#mapReplica.idle
     await this.#replicas.idle
     await this.setReplicas.idle
@@ -228,7 +220,6 @@ export class Reconciler implements Administration {
       this.#replicas.poll()
       this.setReplicas.poll()
       this.setRecords.update()
-      this.mapFormat.update()
       this.#zone.update()
       this.#changer.update()
       this.sets.measure(this.setReplicas.failed())

@@ -3,14 +3,11 @@ import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { VerifyResult } from '../api/status.ts'
 import { askJson } from '../hosts/placed-store.ts'
-import type { PlacedStore } from '../hosts/placed-store.ts'
-import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { isWholeSetChange } from '../map/set-changes.ts'
 import { shardName } from '../map/shards.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { KindRequest, PlacementRequest, SetRequest } from '../protocol/admin.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
 import { healthFacts } from '../sets/host-status.ts'
 import type { HostFacts } from '../sets/host-status.ts'
 import { askKind, runsNowhere, setReport } from '../sets/status.ts'
@@ -164,13 +161,10 @@ export class SetRequests {
     const { store } = this.#context
     if (!isWholeSetChange(command))
       throw new QuorateError('MALFORMED', 'a malformed change of sets')
-    const { replica, machine, rebalancer } = this.#mapReplica.require()
+    const { replica } = this.#mapReplica.require()
     const { role, leader } = replica.consensus()
     if (role !== 'leader') throw notLeader(store.host.id, 'the shard map', leader)
     await replica.readBarrier('quorum', { timeoutMs })
-    const hosts = hostsToAskForSets(store, machine.placement, rebalancer?.lostHosts)
-    const refusal = await store.features.refusal('sets', hosts, timeoutMs)
-    if (refusal !== undefined) throw refusal
     return replica.propose(encodeChange(command, operation), { timeoutMs })
   }
 
@@ -200,15 +194,6 @@ export class SetRequests {
     )
     return replica.propose(encodeChange({ type: 'set-forget', kind: name }), { timeoutMs })
   }
-}
-
-/** The hosts that must have the feature `sets` before the map gets a command of sets. */
-function hostsToAskForSets(
-  store: PlacedStore,
-  map: ShardMap,
-  dead: ReadonlySet<NodeId> | undefined,
-): readonly NodeId[] {
-  return map.kinds !== undefined || store.alwaysHasSets === true ? [] : hostsForResizing(map, dead)
 }
 
 function unverified(item: string, error: string): VerifyResult {

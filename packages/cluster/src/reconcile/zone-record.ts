@@ -1,7 +1,5 @@
 // Records the zone of this host in the shard map, and on the map's leader accepts the zones of other hosts.
-import { isQuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
-import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { ReconcilerContext } from './context.ts'
@@ -10,15 +8,12 @@ import type { MapFollower } from './map-follower.ts'
 import type { MapReplica } from './map-replica.ts'
 
 const TIMEOUT_MS = 5_000
-/** A few refusals are normal while the hosts of a new cluster start. */
-const WARN_AT_REFUSAL = 10
 
 /** Keeps the zone of one host in the map. A host without the option keeps its recorded zone. */
 export class ZoneRecord {
   readonly #context: ReconcilerContext
   readonly #follower: MapFollower
   #isUpdating = false
-  #refusals = 0
 
   constructor(context: ReconcilerContext, follower: MapFollower) {
     this.#context = context
@@ -33,16 +28,7 @@ export class ZoneRecord {
     this.#update()
       .finally(() => (this.#isUpdating = false))
       .catch((error: unknown) => {
-        const { logger } = store.host
-        // A leader of a release before 0.3.0 cannot read the request.
-        const isRefused =
-          isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')
-        if (isRefused && ++this.#refusals === WARN_AT_REFUSAL)
-          logger.warn(
-            { zone, error },
-            'the zone has no effect until all hosts are started and upgraded',
-          )
-        else logger.debug({ zone, error }, 'the zone of this host is not recorded yet')
+        store.host.logger.debug({ zone, error }, 'the zone of this host is not recorded yet')
       })
   }
 
@@ -55,23 +41,18 @@ export class ZoneRecord {
   }
 }
 
-/** Proposes the zone of a host, on the leader of the map. The first zone needs all hosts to know the command. */
+/** Proposes the zone of a host, on the leader of the map. */
 export async function proposeZone(
   { store }: ReconcilerContext,
   mapReplica: MapReplica,
   { host, zone }: { readonly host: NodeId; readonly zone: string },
   timeoutMs: number,
 ): Promise<Uint8Array> {
-  const { replica, machine, rebalancer } = mapReplica.require()
+  const { replica, machine } = mapReplica.require()
   const { role, leader } = replica.consensus()
   if (role !== 'leader') throw notLeader(store.host.id, 'the shard map', leader)
   await replica.readBarrier('quorum', { timeoutMs })
   const { zones, version } = machine.placement
   if (zones?.[host] === zone) return encodeAnswerJson({ ok: true, version })
-  if (zones === undefined) {
-    const hosts = hostsForResizing(machine.placement, rebalancer?.lostHosts)
-    const refusal = await store.features.refusal('zones', hosts, timeoutMs)
-    if (refusal !== undefined) throw refusal
-  }
   return replica.propose(encodeChange({ type: 'zone', id: host, zone }), { timeoutMs })
 }

@@ -80,7 +80,7 @@ export interface StoppedHost {
   /** The name of its cluster or store. */
   readonly name: string
   readonly groups: OfflineGroups
-  /** `undefined` if a repair has dropped the host record, or the data is from release 0.1.0. */
+  /** `undefined` if the disk has no host record, as after a repair. */
   readonly layout: Layout | undefined
   readonly isResharded: boolean
   readonly head: ReportHead

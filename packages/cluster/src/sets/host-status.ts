@@ -9,7 +9,7 @@ import type { JobFacts } from './jobs.ts'
 
 /** What a host reports about itself. */
 export interface HostFacts {
-  /** Whether it has a working replica of the map that is a voter; absent from release 0.1.0. */
+  /** Whether it has a working replica of the map that is a voter. */
   readonly votesInMap?: boolean | undefined
   /** Why it has not started its replicas. */
   readonly notStarted?: string | undefined

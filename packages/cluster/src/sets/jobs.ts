@@ -13,7 +13,7 @@ const NEARLY_DONE = 0.95
 
 /** What is known besides the map. */
 export interface JobFacts {
-  /** The hosts that have responded. Releases before 0.3.0 report no jobs. */
+  /** The hosts that have responded. One without a running shard map reports no jobs. */
   readonly reports: ReadonlyMap<NodeId, JobReport | undefined>
   readonly shards: readonly { readonly shard: ShardId; readonly bytes: number }[]
   readonly services?: readonly ServiceStatus[] | undefined

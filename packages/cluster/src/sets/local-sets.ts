@@ -6,7 +6,6 @@ import type { Emitter } from '@quorate/core/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'
-import type { HostWithout } from '../hosts/features.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import {
   groupOfShard,
@@ -82,19 +81,6 @@ export class LocalSets {
   /** Whether this host has read the map from a quorum since it started. */
   get isConfirmed(): boolean {
     return this.#isConfirmed
-  }
-
-  /**
-   * A host that is not known to have a feature, preferably one of an older release; asks none.
-   */
-  hostWithout(feature: string): HostWithout | undefined {
-    const { features, host: local } = this.store
-    const { hosts, version } = this.#placement
-    if (version === 0) return { host: local.id, isSilent: true }
-    const without = Object.keys(hosts)
-      .filter((id) => id !== local.id && !features.allHave(feature, [id]))
-      .map((host) => ({ host, isSilent: !features.knows(host) }))
-    return without.find(({ isSilent }) => !isSilent) ?? without[0]
   }
 
   /** Asks the hosts for a feature now, and returns a function that tells whether all had it when they were last seen. */

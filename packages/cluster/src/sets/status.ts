@@ -1,5 +1,5 @@
 // Builds the status of sets and services from the shard map and the reports of the hosts that respond.
-import { compareIds, isQuorateError } from '@quorate/core'
+import { compareIds } from '@quorate/core'
 import type { CallOptions, ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import { finishesWithin } from '@quorate/core/internal'
 import type { HostProgress } from '@quorate/runtime'
@@ -34,12 +34,12 @@ export interface SetReport extends QuotaReport {
   readonly votesInMap: boolean
   /** Its replicas that vote. */
   readonly voters: readonly ShardId[]
-  /** Absent from release 0.2.0. */
+  /** The custom stores that it runs. */
   readonly stores?: readonly StoreReport[] | undefined
   /** Its option `leaderZone`. */
   readonly leaderZone?: string | undefined
   readonly consensus?: ConsensusReport | undefined
-  /** Present if requested; releases up to 0.6.0 omit it. */
+  /** Present if requested. */
   readonly facts?: HostFacts | undefined
 }
 
@@ -174,11 +174,7 @@ async function readReports(
   await Promise.all(
     withMapHosts(map).map(async (id) => {
       const report = await askJson<SetReport>(store, id, { op: 'set-report' }, timeoutMs).catch(
-        (error: unknown) =>
-          // A host before 0.2.0 is up, and has no sets.
-          isQuorateError(error, 'MALFORMED')
-            ? { kinds: [], votesInMap: true, voters: [], leads: [] }
-            : undefined,
+        () => undefined,
       )
       if (report)
         reports.set(id, { ...report, voters: new Set(report.voters), leads: new Map(report.leads) })

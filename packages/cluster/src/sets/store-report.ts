@@ -8,9 +8,9 @@ export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
   readonly name: string
   /** Its running replicas. Version 0: unused. */
   readonly replicas: readonly (readonly [shard: ShardId, version: number, bytes: number])[]
-  /** The failed timers of its replicas. Release 0.3.0 reports none. */
+  /** The failed timers of its replicas. */
   readonly failedTimers?: readonly (readonly [shard: ShardId, command: string, count: number])[]
-  /** The bytes of idempotency keys in those of its replicas that have any. Release 0.6.0 reports none. */
+  /** The bytes of idempotency keys in those of its replicas that have any. */
   readonly receipts?: readonly (readonly [shard: ShardId, bytes: number])[]
   /** The records of its replicas, in a store with `perKey`. */
   readonly records?: readonly RecordReport[] | undefined

@@ -10,15 +10,6 @@ import type { ShownSet } from './resharded-sets.ts'
 import type { StoreReport } from './store-report.ts'
 
 const LISTED_MAX = 8
-/** Release 0.2.0 reports only that it runs the kind. */
-const UNREPORTED: StoreReport = {
-  name: '',
-  version: 1,
-  commands: 0,
-  queries: 0,
-  errors: 0,
-  replicas: [],
-}
 
 interface HostReport {
   readonly kinds: readonly string[]
@@ -37,9 +28,9 @@ export function withStoreStatus(
   const running = [...reports]
     .filter(([, { kinds }]) => kinds.includes(set.kind))
     .sort(([a], [b]) => compareIds(a, b))
-    .map(([id, { stores }]) => {
-      const report = stores?.find(({ name }) => name === set.name) ?? UNREPORTED
-      return { id, ...(shown.resharded ? byPosition(report, shown.shards) : report) }
+    .flatMap(([id, { stores }]) => {
+      const report = stores?.find(({ name }) => name === set.name)
+      return report ? { id, ...(shown.resharded ? byPosition(report, shown.shards) : report) } : []
     })
   const hosts = running.map(({ id, version, commands, queries, errors }) => ({
     id,

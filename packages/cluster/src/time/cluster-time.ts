@@ -245,7 +245,6 @@ export class ClusterTime {
     asking.add(id)
     this.#read(id)
       .catch((error: unknown) => {
-        // Hosts of the first 0.0.0 build do not tell it at all.
         host.logger.debug({ host: id, error }, 'a host did not report its time')
         return !isQuorateError(error, 'OUTCOME_UNKNOWN')
       })
@@ -256,7 +255,7 @@ export class ClusterTime {
           else this.#late.add(id)
           if (this.#isKnown || this.#closed) return
           if (!isDone) this.#ask(id)
-          // One that refuses has no store yet, which will ask for the time itself, or is of the first 0.0.0 build.
+          // One that refuses has no store yet, which will ask for the time itself.
           else if (this.#awaitsNew && this.#asking.size === 0) this.#settle(true)
         },
         () => {},

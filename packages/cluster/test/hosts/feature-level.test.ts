@@ -79,7 +79,7 @@ test('the metric has the last version of a host that is down, and retires a repl
   const { features, metrics } = await run(disk, [{ a: NEW }])
   expect(features.versionOf('c')).toBe('2.0.0')
   expect(metrics.text()).toMatch(/member="c".*version="2.0.0"} 1/)
-  expect(metrics.text()).toMatch(/member="a".*version="<=0.2.0"} 0/)
+  expect(metrics.text()).toMatch(/member="a".*version="unknown"} 0/)
 })
 
 test.each(['{', '{"versions":1}'])(

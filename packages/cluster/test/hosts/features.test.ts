@@ -17,7 +17,7 @@ const reporting = (...features: string[]): Reply => okReply(1, encodeUtf8(JSON.s
 const failure = (code: ErrorCode): Reply => errorReply(1, new QuorateError(code, code))
 
 describe('host features', () => {
-  const [older, unresponsive] = [failure('MALFORMED'), failure('UNAVAILABLE')]
+  const [older, unresponsive] = [reporting(), failure('UNAVAILABLE')]
   const featuresOf = (ask: HostFeaturesContext['ask']): HostFeatures =>
     new HostFeatures({
       ask,
@@ -149,7 +149,7 @@ test.each([
   }
   expect(await refusal()).toBeUndefined()
 
-  replies.set('c', errorReply(1, new QuorateError('MALFORMED', 'it cannot be read')))
+  replies.set('c', reporting())
   for (const state of states) onPeer({ peer: 'c', state })
   expect((await refusal())?.message).toContain('host c runs an older release')
   expect(features.allHave('lifetimes', HOSTS)).toBe(false)

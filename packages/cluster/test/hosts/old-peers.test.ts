@@ -40,7 +40,6 @@ async function hostAmong(replies: Record<string, Reply>) {
 test.each<[string, boolean, Reply]>([
   ['reports 0.7.0', true, OLD],
   ['reports no version', true, reporting('sets')],
-  ['cannot read the request', true, errorReply(1, new QuorateError('MALFORMED', 'unreadable'))],
   ['reports 0.8.0', false, CURRENT],
   ['reports 0.10.0', false, reporting('version=0.10.0')],
   ['reports 1.0.0-rc.1', false, reporting('version=1.0.0-rc.1')],

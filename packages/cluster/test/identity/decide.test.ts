@@ -45,7 +45,7 @@ function member(host: string, fields: Partial<HostRecord> = {}, options = layout
 
 function decide(own: Hello, facts: Partial<StartFacts> = {}) {
   const flags = { rejoin: false, mayBootstrap: true, mayLackMap: false }
-  return decideStart({ own, peers: [], legacy: [], ...flags, ...facts })
+  return decideStart({ own, peers: [], ...flags, ...facts })
 }
 
 const met = { disks: ['a1', 'b1', 'c1'].map((disk) => known(disk)) }
@@ -128,12 +128,6 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
     { peers: [empty('b', {}, single), empty('c', {}, single)] },
     'refuse refuse refuse',
   ],
-  ['a 0.1.0 peer with data', { legacy: [{ host: 'b', hasData: true }] }, 'rejoin rejoin rejoin'],
-  [
-    'an empty 0.1.0 peer',
-    { peers: [empty('c')], legacy: [{ host: 'b', hasData: false }] },
-    'bootstrap wait rejoin',
-  ],
   ['a call from an unknown host', { claimedBy: { host: 'x', cluster: 'x1' } }, 'wait wait rejoin'],
 ]
 
@@ -176,7 +170,6 @@ test.each<[string, Hello, Partial<StartFacts>, string]>([
   ],
   ['a non-member without peers', empty('d'), {}, 'wait'],
   ['a non-member', empty('d'), { peers: [member('b')] }, 'join'],
-  ['a non-member beside 0.1.0', empty('d'), { legacy: [{ host: 'b', hasData: true }] }, 'join'],
   [
     'a non-member with other shards',
     empty('d', {}, layout('abc', 3, 8)),

@@ -11,7 +11,7 @@ function hibernating(sleeping: Set<string>): ConsensusFactory {
   const sound = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, hibernateAfterMs: 300 })
   return {
     ...sound,
-    // Its host does not watch the followers, as in release 0.3.0.
+    // Its host does not watch the followers.
     electionTimeoutMs: undefined,
     create(init) {
       if (init.group !== SHARD) return sound.create(init)

@@ -1,5 +1,5 @@
 // Zones in the shard map: how they are recorded and reported, and how the map and new sets follow them.
-import { crc32c, decodeUtf8 } from '@quorate/core'
+import { crc32c, encodeUtf8 } from '@quorate/core'
 import fc from 'fast-check'
 import { mapWith } from '@quorate/test-support/cluster/maps'
 import { expect, test } from 'vitest'
@@ -29,18 +29,24 @@ test('a joining host brings its zone only into a map with zones, and a leaving h
   expect(() => changed(joined, { type: 'zone', id: 'q', zone: 'x' })).toThrow('there is no host q')
 })
 
-test('a snapshot keeps the zones, with a checksum that 0.2.0 refuses', async () => {
-  const chunks = [...new MapMachine({ ...mapWith(), zones }).snapshot()] as [Uint8Array, Uint8Array]
-  const mask = (Number.parseInt(decodeUtf8(chunks[0]), 16) ^ crc32c(chunks[1])) >>> 0
-  expect([0, 0xffff_ffff, 0x5e75_5e75]).not.toContain(mask)
-  const restored = new MapMachine(mapWith())
-  await restored.restore(
-    (async function* () {
-      yield* chunks
-    })(),
-  )
-  expect(restored.placement.zones).toEqual(zones)
-})
+test.each([0, 0x20e5_20e5])(
+  'a snapshot with the checksum mask %i keeps the zones',
+  async (mask) => {
+    const [, body] = [...new MapMachine({ ...mapWith(), zones }).snapshot()] as [
+      unknown,
+      Uint8Array,
+    ]
+    const checksum = ((crc32c(body) ^ mask) >>> 0).toString(16).padStart(8, '0')
+    const chunks = [encodeUtf8(`${checksum}\n`), body]
+    const restored = new MapMachine(mapWith())
+    await restored.restore(
+      (async function* () {
+        yield* chunks
+      })(),
+    )
+    expect(restored.placement.zones).toEqual(zones)
+  },
+)
 
 test('the map settles in any layout, and with three zones survives the loss of each', () => {
   const layouts = fc.array(fc.constantFrom('w', 'x', 'x', 'y', 'z'), { minLength: 3, maxLength: 9 })

@@ -795,7 +795,7 @@ describe('leaderZone', () => {
     expect(await world.check()).toEqual(['map: lead c'])
   })
 
-  test('does not give the map to a host without the option, which may run release 0.3.0', async () => {
+  test('does not give the map to a host without the option, which would spread the leaders again', async () => {
     expect(await stepsOf(preferring({ a: 'c' }), 5)).toEqual(['0: lead c'])
   })
 

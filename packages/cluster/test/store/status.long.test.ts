@@ -65,7 +65,7 @@ test('the status shows code and state versions, a failed migration and a shard t
   )
 })
 
-test('a cluster with users hides the error of a migration, and a host of 0.2.0 counts as version 1', () => {
+test('a cluster with users hides the error of a migration', () => {
   const [kind, name] = ['store-board', 'board']
   const set: PlacedSet = {
     id: 1,
@@ -84,8 +84,7 @@ test('a cluster with users hides the error of a migration, and a host of 0.2.0 c
     replicas: [[0, 1, 9]],
     failure,
   } as const
-  const released = { kinds: [kind], leads: new Map() }
-  const reports = new Map(Object.entries({ a: { ...released, stores: [store] }, b: released }))
+  const reports = new Map([['a', { kinds: [kind], leads: new Map(), stores: [store] }]])
   const status = withStoreStatus({ unavailable: [] } as unknown as SetStatus, set, reports, true)
   expect(status.store?.problems).toEqual([expect.stringContaining("see the host's log")])
   expect(JSON.stringify(status)).not.toContain('secret')

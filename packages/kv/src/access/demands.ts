@@ -144,7 +144,6 @@ export const ADMINISTRATION: Readonly<
   'set-zone': 'hosts',
   'consensus-check': 'hosts',
   'reshard-check': 'hosts',
-  'store-map': 'hosts',
   'set-change': 'hosts',
   'set-report': 'hosts',
   'kind-verify': 'hosts',
@@ -317,7 +316,7 @@ export function demandOfAdmin(request: AdminRequest): Demand {
         }
       }
       if (op === 'reshard') {
-        const subject = `${request.store ?? 'keys'} ${request.shards}${request.force ? ' forced' : ''}`
+        const subject = `${request.store ?? 'keys'} ${request.shards}`
         return {
           operation: 'placement-reshard',
           needs: ALL,

@@ -8,6 +8,7 @@ import {
 import type { Administration, ClusterTime, PlacedStore } from '@quorate/cluster/internal'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { KvStatus } from '../kv.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { ClusterMap, RouteTable } from '../routing/routes.ts'
 import { ClientAddresses } from './client-addresses.ts'
 import type { Quota } from './quota.ts'
@@ -19,7 +20,8 @@ const REPORT_TIMEOUT_MS = 1_000
 
 /** The sources of reports. */
 export interface StoreReportsContext {
-  readonly store: Pick<PlacedStore, 'host' | 'name' | 'ask' | 'suspects' | 'group' | 'features'> & {
+  readonly store: Pick<PlacedStore, 'host' | 'name' | 'suspects' | 'group' | 'features'> & {
+    ask(to: NodeId, request: KvRequest): Promise<KvReply>
     readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
     readonly hosts: readonly NodeId[]
     readonly routes: RouteTable

@@ -205,7 +205,10 @@ describe('a store', () => {
     const twoShards = { partitioner: hashRing({ members: [owner], shards: 2, replicas: 1 }) }
     await expect(hosts.store(other, twoShards)).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
     // Without a host record, each request is refused instead.
-    Object.assign(await hosts.host(other), { guard: undefined })
+    const host = await hosts.host(other)
+    const guard = host.guard.bind(host)
+    host.guard = (given) => Object.assign(guard(given), { read: async () => undefined })
+    Object.defineProperty(host, 'mayLackGroups', { value: true })
     const wrong = await hosts.store(other, twoShards)
     await expect(hosts.run(wrong.get('k'))).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
   })

@@ -10,9 +10,9 @@ import { Fleet, placed } from '@quorate/test-support/kv/fleet'
 import { describe, expect, test } from 'vitest'
 import type { KvOptions } from '../../src/index.ts'
 
-async function running(ids: string, options: Partial<KvOptions>, legacy = ''): Promise<Fleet> {
+async function running(ids: string, options: Partial<KvOptions>, unrecorded = ''): Promise<Fleet> {
   const fleet = new Fleet(options)
-  for (const id of legacy) fleet.legacy.add(id)
+  for (const id of unrecorded) fleet.unrecorded.add(id)
   await fleet.start(ids)
   await fleet.write(ids.charAt(0), 'old')
   return fleet
@@ -149,14 +149,14 @@ describe.each([
     expect(await fleet.read('a')).toBe('old')
   })
 
-  test('hosts without a record upgrade one at a time, also on an empty disk, and get a cluster id', async () => {
+  test('hosts without a record resume, and get a cluster id', async () => {
     const fleet = await running('abc', options, 'abc')
+    await fleet.stop('abc')
+    fleet.unrecorded.clear()
+    await fleet.start('abc')
+    await fleet.pass(3_000)
     for (const id of 'abc') {
-      await (id === 'a' ? fleet.wipe(id) : fleet.stop(id))
-      fleet.legacy.delete(id)
-      await fleet.start(id)
-      expect(await fleet.decided(id)).toBe(id === 'a' ? 'rejoin' : 'resume')
-      await fleet.pass(3_000)
+      expect(await fleet.decided(id)).toBe('resume')
       expect(await fleet.read(id)).toBe('old')
     }
     expect(clusterIds(fleet, 'abc')).toEqual([expect.any(String)])
@@ -165,10 +165,10 @@ describe.each([
 
 test.each(['', 'abc'])(
   'added members hide no keys of an unmanaged store (without a record: "%s")',
-  async (legacy) => {
-    const fleet = await running('abc', placed('abc', 3, 16), legacy)
+  async (unrecorded) => {
+    const fleet = await running('abc', placed('abc', 3, 16), unrecorded)
     await fleet.stop('abc')
-    fleet.legacy.clear()
+    fleet.unrecorded.clear()
     await fleet.start('de', placed('abcde', 3, 16))
     for (const id of 'abc')
       expect(await refusal(fleet, id, placed('abcde', 3, 16))).toMatch(/a, ?b, ?c:/)
@@ -183,10 +183,10 @@ test.each([
   ['managed', { managed: {} }],
 ])('a wrong option %s at the first upgraded start can be corrected', async (_, wrong) => {
   const fleet = await running('abc', {}, 'abc')
-  await fleet.stop('ab')
-  fleet.legacy.clear()
+  await fleet.stop('abc')
+  fleet.unrecorded.clear()
   await fleet.start('a', wrong)
-  await fleet.start('b')
+  await fleet.start('bc')
   await fleet.pass(2_000)
   await fleet.stop('ac')
   await fleet.start('ac')
@@ -205,7 +205,7 @@ test.each(['a', 'abc'])(
       replicas: 3,
       hash: redisSlotHash,
     })
-    fleet.legacy.clear()
+    fleet.unrecorded.clear()
     for (const when of ['at the upgrade', 'after the upgrade']) {
       await fleet.stop(ids)
       await fleet.start(ids.slice(1))
@@ -219,33 +219,13 @@ test.each(['a', 'abc'])(
   },
 )
 
-test.each([false, true])(
-  'a host without a record joins unless the cluster was resized (%s)',
-  async (isResized) => {
-    const fleet = await running('abc', { managed: {} })
-    if (isResized) await fleet.run(fleet.kv('a').admin.setReplicas(2))
-    await fleet.pass(1_000)
-    fleet.legacy.add('d')
-    await fleet.start('d')
-    await fleet.pass(500)
-    const join = (): Promise<string> =>
-      fleet.run(fleet.kv('d').admin.join('d', { timeoutMs: 2_000 })).then(() => 'joined', String)
-    expect(await join()).toMatch(isResized ? /must be upgraded/ : /joined/)
-    expect(fleet.lines.join().includes('runs release 0.1.0')).toBe(isResized)
-    await fleet.stop('d')
-    fleet.legacy.clear()
-    await fleet.start('d')
-    expect(await join()).toBe('joined')
-  },
-)
-
 test.each([
   [1, /data ends at shard 1/],
   [4, /partitioner with 4 shards maps .* keys of shard . to other shards/],
 ])('data of two shards without a record is refused with %i shards', async (shards, reason) => {
   const fleet = await running('a', placed('a', 1), 'a')
   await fleet.stop('a')
-  fleet.legacy.clear()
+  fleet.unrecorded.clear()
   await expect(fleet.start('a', placed('a', 1, shards))).rejects.toThrow(reason)
   await fleet.start('a')
   expect(await fleet.read('a')).toBe('old')

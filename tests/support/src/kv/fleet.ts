@@ -21,8 +21,8 @@ export function placed(members: string, replicas = 3, shards = 2): Pick<KvOption
 /** Hosts that are named by one letter each. */
 export class Fleet extends StillHosts {
   readonly disks = new Map<string, MemoryDisk>()
-  /** Hosts that start without a host record, like release 0.1.0. */
-  readonly legacy = new Set<string>()
+  /** Hosts that store no host record, so that their next start finds data without one. */
+  readonly unrecorded = new Set<string>()
   /** Warnings and errors of all hosts. */
   readonly lines: string[] = []
   readonly #stores = new Map<string, HostedKv>()
@@ -149,7 +149,11 @@ export class Fleet extends StillHosts {
         drainTimeoutMs: 0,
       }),
     )
-    this.hosts.set(id, this.legacy.has(id) ? Object.assign(host, { guard: undefined }) : host)
+    if (this.unrecorded.has(id)) {
+      const guard = host.guard.bind(host)
+      host.guard = (given) => Object.assign(guard(given), { write: () => Promise.resolve() })
+    }
+    this.hosts.set(id, host)
     return host
   }
 }

@@ -319,7 +319,10 @@ export function parsedValueOf(response: string): unknown {
   const { value, error, stack } = JSON.parse(response) as Response
   if (error === undefined) return value
   if (response === MOVED) throw movedError()
-  if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
+  if (error.name === 'QuorateError') {
+    const { code, message, reason } = error
+    throw new QuorateError(code as ErrorCode, message, { details: reason ? { reason } : {} })
+  }
   const { name, message, details } = error
   const Plain = name === 'TypeError' ? TypeError : Error
   if (details !== undefined) throw Object.assign(new ApplicationError(message), error)

@@ -1,4 +1,5 @@
-// Reads the host state of release 0.1.0, which kept it in the names of marker groups. The groups stay for a downgrade.
+// Reads the host state of release 0.1.0, which kept it in the names of marker groups. The test `upgrade/stored-data` opens
+// data of that release.
 import type { GroupId } from '@quorate/core'
 
 /** The state that the marker groups of a store encode. */

@@ -1,9 +1,8 @@
-// Durable markers in the format of release 0.1.0, each a single-member group. They are not in the host record, because that
-// release must find them after a downgrade.
+// Durable markers of one host, each stored as a single-member group. A host can test for a marker without reading it.
 import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
-import { createStoreReplica } from '../hosts/store-groups.ts'
-import type { PlacedStore } from '../hosts/placed-store.ts'
+import { createStoreReplica } from './store-groups.ts'
+import type { PlacedStore } from './placed-store.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 
 const TIMEOUT_MS = 10_000
