@@ -1,7 +1,7 @@
 // Blobs in backups, and the protection of blocks from metadata that has gone back in time.
 import { Readable } from 'node:stream'
 import type { BackupSection } from '@quorate/cluster'
-import { backupSections } from '@quorate/cluster'
+import { backupSections } from '@quorate/cluster/internal'
 import type { KvEntry } from '@quorate/kv'
 import { describe, expect, it, vi } from 'vitest'
 import { content, sha256 } from './support/content.ts'

@@ -23,3 +23,15 @@ export const REASONS = [
 ] as const
 
 export type Reason = (typeof REASONS)[number]
+
+/**
+ * The reason of an error that has arrived without one. Hosts of release 0.8.0 omit it from the quota errors of custom stores
+ * and restores, and mark these only with a fixed phrase.
+ */
+export function unstatedReason(error: {
+  readonly code: string
+  readonly message: string
+}): Reason | undefined {
+  const isQuota = error.code === 'NO_SPACE' && error.message.includes('quota exceeded: ')
+  return isQuota ? 'quota-exceeded' : undefined
+}

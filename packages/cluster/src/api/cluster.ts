@@ -134,8 +134,6 @@ export interface Cluster {
    * ```
    */
   hasCaughtUp(): boolean
-  /** Whether all hosts are known to run a release that has sets and services. */
-  supportsSets(): boolean
   /**
    * Registers a shard kind on this host, and opens its replicas in the background.
    *

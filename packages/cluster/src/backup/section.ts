@@ -132,19 +132,7 @@ export function registerBackupSection(host: Host, section: BackupSection): Unsub
   }
 }
 
-/**
- * Returns the backup sections that are registered on a host.
- *
- * @example
- * ```ts
- * import { backupSections } from '@quorate/cluster'
- * import type { Host } from '@quorate/runtime'
- *
- * declare const host: Host
- *
- * const names = backupSections(host).map((section) => section.name)
- * ```
- */
+/** Returns the backup sections that are registered on a host. */
 export function backupSections(host: Host): readonly BackupSection[] {
   return [...sectionsOf(host).values()]
 }

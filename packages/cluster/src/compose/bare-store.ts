@@ -79,8 +79,6 @@ export class BareStore implements PlacedStore {
     this.features = new HostFeatures({
       level: this.level,
       ask: this.ask.bind(this),
-      clock: host.clock,
-      suspicion: this.#suspicion,
     })
     this.#stopServing = serveOmittedGroups({ host, name })
     this.#stopLearning = this.features.learnEarly({ host, hosts })

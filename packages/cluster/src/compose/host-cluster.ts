@@ -138,10 +138,6 @@ export class HostCluster implements Cluster {
     return isStrictlyReady(this.readiness.evaluate())
   }
 
-  supportsSets(): boolean {
-    return true
-  }
-
   register<Open extends OpenShard>(kind: ShardKind<Open>): KindHandle<Open> {
     requirePart('the kind', kind, ['open'], '{ name, open }')
     const { sets, managed } = this.#parts

@@ -1,7 +1,7 @@
 // The features that the hosts of a store report. Replicas must apply the same commands alike, so a command that release
 // 0.8.0 lacks may be proposed only once every host has confirmed that it knows it.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
-import type { Clock, NodeId, Timer, Unsubscribe } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
+import type { NodeId, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { encodeRequest } from '../protocol/admin.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -11,7 +11,6 @@ import { VERSION } from '../version.ts'
 import { VERSION_IS, versionIn } from './feature-level.ts'
 import type { FeatureLevel } from './feature-level.ts'
 import { OldPeers } from './old-peers.ts'
-import type { Suspicion } from './suspicion.ts'
 
 /** The features of the cluster layer. For `session-rows`, see ADR 118. Every supported host has the others, but 0.8.0 asks for them. */
 const CLUSTER_FEATURES: readonly string[] = [
@@ -23,9 +22,8 @@ const CLUSTER_FEATURES: readonly string[] = [
   'session-rows',
 ]
 
-const TIMEOUT_MAX_MS = 1_000
-/** No call waits for an early request, so a distant host has time to answer it. */
-const EARLY_TIMEOUT_MS = SHORT_ANSWER_MS
+/** No call waits for the request, so a distant host has time to answer it. */
+const TIMEOUT_MS = SHORT_ANSWER_MS
 const LOOK_EVERY_MS = 250
 /** Between the features of a host and its name, where another one reports them. */
 const OF = '@'
@@ -33,13 +31,6 @@ const OF = '@'
 const LEVEL_IS = 'level='
 /** After a start, hosts have this long to connect before the stored level stands in for them, unless a call needs it. */
 const CONNECT_MS = 3_000
-
-/** A host that is not known to have a feature. */
-export interface HostWithout {
-  readonly host: NodeId
-  /** Whether it has not answered, so that it may have the feature. */
-  readonly isSilent: boolean
-}
 
 /** Where features are asked for before they are needed. */
 export interface FeatureLook {
@@ -50,8 +41,6 @@ export interface FeatureLook {
 
 /** What the features of hosts are learnt with. */
 export interface HostFeaturesContext {
-  readonly clock: Pick<Clock, 'now'>
-  readonly suspicion: Pick<Suspicion, 'staysSuspect'>
   /** The features that the store adds. */
   readonly own?: readonly string[] | undefined
   /** Stands in for hosts that have been down since this host started. */
@@ -94,12 +83,7 @@ export class HostFeatures {
 
   /** Asks a peer for its release. Resolves with `false` if that is too old, or the peer cannot answer yet. */
   async isSupported(peer: NodeId): Promise<boolean> {
-    return (await this.#read(peer, EARLY_TIMEOUT_MS)) && !this.oldPeers.has(peer)
-  }
-
-  /** Whether the features of a host are known. */
-  knows(host: NodeId): boolean {
-    return this.#known.has(host)
+    return (await this.#read(peer)) && !this.oldPeers.has(peer)
   }
 
   /** Whether all of some hosts are known to have a feature; asks none. */
@@ -131,7 +115,7 @@ export class HostFeatures {
       for (const id of hosts()) {
         if (asked.has(id) || !host.reachable(id)) continue
         asked.add(id)
-        this.#read(id, EARLY_TIMEOUT_MS).then(
+        this.#read(id).then(
           (hasAnswered) => void (hasAnswered || asked.delete(id)),
           // An answer that cannot be read: it is asked again.
           () => void asked.delete(id),
@@ -151,55 +135,12 @@ export class HostFeatures {
     }
   }
 
-  /**
-   * The first of some hosts that is not known to have a feature; `undefined`: all have it.
-   *
-   * @param timeoutMs - how long the caller waits
-   */
-  async without(
-    feature: string,
-    hosts: readonly NodeId[],
-    timeoutMs: number = TIMEOUT_MAX_MS,
-  ): Promise<HostWithout | undefined> {
-    if (this.allHave(feature, hosts)) return undefined
-    const answered = new Set<NodeId>()
-    const withinMs = Math.min(TIMEOUT_MAX_MS, timeoutMs / 2)
+  /** Asks some hosts now, unless all are known to have a feature. Never rejects. */
+  async learn(feature: string, hosts: readonly NodeId[]): Promise<void> {
+    if (this.allHave(feature, hosts)) return
     // All of them: others may know the features of a host that does not answer.
-    await new Promise<void>((resolve) => {
-      let left = hosts.length
-      for (const host of hosts) {
-        const heard = (hasAnswered: boolean): void => {
-          if (hasAnswered) answered.add(host)
-          if (--left === 0 || this.allHave(feature, hosts)) resolve()
-        }
-        this.#learn(host, withinMs).then(heard, () => heard(false))
-      }
-    })
+    await Promise.allSettled(hosts.map((host) => this.#ask(host)))
     this.#recall()
-    const without = hosts
-      .filter((host) => !this.allHave(feature, [host]))
-      .map((host) => ({ host, isSilent: !answered.has(host) }))
-    return without.find(({ isSilent }) => !isSilent) ?? without[0]
-  }
-
-  /**
-   * The error for a command that needs a feature; `undefined`: all hosts have it. A host that cannot be reached has
-   * most of the caller's time to connect, up to a second, before the refusal is final.
-   */
-  async refusal(
-    feature: string,
-    hosts: readonly NodeId[],
-    timeoutMs: number,
-  ): Promise<QuorateError | undefined> {
-    const { clock, suspicion } = this.#context
-    const until = clock.now() + Math.min(TIMEOUT_MAX_MS, 0.75 * timeoutMs)
-    const without = await this.without(feature, hosts, timeoutMs)
-    if (without === undefined) return undefined
-    const { host, isSilent } = without
-    return notSupported(
-      without,
-      isSilent && (await suspicion.staysSuspect(host, until - clock.now())),
-    )
   }
 
   /**
@@ -224,17 +165,17 @@ export class HostFeatures {
   }
 
   /** Resolves with whether the host has answered. */
-  #learn(host: NodeId, timeoutMs: number): Promise<boolean> {
+  #ask(host: NodeId): Promise<boolean> {
     const before = this.#asking.get(host)
     if (before !== undefined) return before
-    const asking = this.#read(host, timeoutMs).finally(() => this.#asking.delete(host))
+    const asking = this.#read(host).finally(() => this.#asking.delete(host))
     this.#asking.set(host, asking)
     return asking
   }
 
-  async #read(host: NodeId, timeoutMs: number): Promise<boolean> {
+  async #read(host: NodeId): Promise<boolean> {
     const payload = encodeRequest({ op: 'features' })
-    const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs, payload })
+    const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs: TIMEOUT_MS, payload })
     if (!reply.ok) return false
     const entries = JSON.parse(decodeUtf8(reply.body)) as readonly string[]
     const level = entries.find((one) => one.startsWith(LEVEL_IS) && !one.includes(OF))
@@ -260,22 +201,4 @@ function ofOthers(reported: readonly string[]): ReadonlyMap<NodeId, readonly str
     features.push(feature)
   }
   return others
-}
-
-/**
- * The error for a command that is refused because of a host.
- *
- * @param isAway - whether it cannot be reached, so that waiting for its answer is in vain
- */
-export function notSupported(
-  { host, isSilent }: HostWithout,
-  isAway: boolean = false,
-): QuorateError {
-  const message = isSilent
-    ? `host ${host} has not answered yet whether it knows this command: start it, or remove it from the store`
-    : `host ${host} runs an older release that does not know this command: upgrade it first`
-  return new QuorateError('NOT_SUPPORTED', message, {
-    retryable: isSilent && !isAway,
-    details: { host },
-  })
 }

@@ -49,7 +49,7 @@ export class HostMark {
   get hasOtherToken(): boolean {
     const { name, host } = this.#store
     const sameKind = new RegExp(`^${name}-${this.#kind}-[0-9a-f]{8}$`)
-    return (host.stored?.() ?? []).some((group) => group !== this.#group && sameKind.test(group))
+    return host.stored().some((group) => group !== this.#group && sameKind.test(group))
   }
 
   /** Creates the marker, and stores the current membership in it. */

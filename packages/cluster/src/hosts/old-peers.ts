@@ -5,11 +5,12 @@ import { VERSION } from '../version.ts'
 /** The oldest release from which hosts can be upgraded one at a time. */
 const OLDEST_PEER = '0.8.0'
 
-/** A version without a number, such as `unknown`, counts as the oldest. A prerelease counts as its release. */
+/** A version without a number, such as `unknown`, is too old. A prerelease counts as its release. */
 function isTooOld(version: string): boolean {
-  const release = /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0'
-  const [own, oldest] = [release, OLDEST_PEER].map((text) => text.split('.').map(Number))
-  const order = own?.map((part, at) => part - (oldest?.[at] ?? 0)).find((by) => by !== 0) ?? 0
+  const own = /^\d+\.\d+\.\d+/.exec(version)?.[0].split('.').map(Number)
+  if (own === undefined) return version !== VERSION
+  const oldest = OLDEST_PEER.split('.').map(Number)
+  const order = own.map((part, at) => part - (oldest[at] ?? 0)).find((by) => by !== 0) ?? 0
   // A snapshot build may have any number, and must still accept its own kind.
   return order < 0 && version !== VERSION
 }

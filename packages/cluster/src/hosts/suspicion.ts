@@ -23,10 +23,7 @@ export class Suspicion {
   readonly #stop: () => void
   /** Since when each host has not been reached, on the monotonic clock. */
   readonly #away = new Map<NodeId, number>()
-  /** What ends the waits for hosts; `false`: the host may be back. */
-  readonly #waits = new Map<(isAway: boolean) => void, NodeId>()
   #timer: Timer | undefined
-  #isClosed = false
 
   constructor(context: SuspicionContext) {
     this.#context = context
@@ -36,10 +33,7 @@ export class Suspicion {
       'hosts that have been unreachable for longer than suspect-after',
       { store },
     )
-    this.#stop = host.on('peer', () => {
-      const suspects = this.suspects()
-      for (const [end, id] of this.#waits) if (!suspects.has(id)) end(false)
-    })
+    this.#stop = host.on('peer', () => void this.suspects())
     this.#again()
   }
 
@@ -70,23 +64,7 @@ export class Suspicion {
     return new Set([...this.#away].flatMap(([id, since]) => (now - since >= ms ? id : [])))
   }
 
-  /** Whether a host is suspect and stays so for some time: one that has just started has yet to connect. */
-  async staysSuspect(id: NodeId, forMs: number): Promise<boolean> {
-    if (this.#isClosed || !this.suspects().has(id)) return false
-    return new Promise((resolve) => {
-      const end = (isAway: boolean): void => {
-        timer.cancel()
-        this.#waits.delete(end)
-        resolve(isAway)
-      }
-      const timer = this.#context.host.clock.setTimer(Math.max(0, forMs), () => end(true))
-      this.#waits.set(end, id)
-    })
-  }
-
   close(): void {
-    this.#isClosed = true
-    for (const end of this.#waits.keys()) end(false)
     this.#stop()
     this.#timer?.cancel()
   }

@@ -62,7 +62,7 @@ export class QuorumCheck {
       .map((replica) => [replica.group, this.#stateOf(replica, toAsk)] as const)
     for (const id of toAsk) this.#ask(id)
     for (const [id, peer] of this.#peers) {
-      if (peer.isAwaited) peer.receivedBytes = this.#host.receivedBytes?.(id)
+      if (peer.isAwaited) peer.receivedBytes = this.#host.receivedBytes(id)
       else this.#peers.delete(id)
     }
     return states
@@ -83,7 +83,7 @@ export class QuorumCheck {
     if (replica.status !== 'open' || !reachesQuorum(host, replica)) return 'lost'
     const quorums = [membership.voters, membership.outgoing].filter((ids) => ids.length > 0)
     // An empty replica does not know its voters yet.
-    if (quorums.length === 0) quorums.push([host.id, ...(host.reachablePeers?.() ?? [])])
+    if (quorums.length === 0) quorums.push([host.id, ...host.reachablePeers()])
     for (const id of quorums.flat()) if (id !== host.id) toAsk.add(id)
     const roles = quorums.map((ids) => ids.map((id) => this.#roleAt(id, replica)))
     const state = stateByRoles(roles, hasCommitted)
@@ -98,7 +98,7 @@ export class QuorumCheck {
   #roleAt(id: NodeId, replica: Replica): QuorumRole | undefined {
     if (id === this.#host.id) return roleOf(this.#host, replica)
     const peer = this.#peers.get(id)
-    if (peer === undefined || peer.receivedBytes === this.#host.receivedBytes?.(id)) return 'none'
+    if (peer === undefined || peer.receivedBytes === this.#host.receivedBytes(id)) return 'none'
     return peer.roles && (peer.roles.get(replica.group) ?? 'none')
   }
 

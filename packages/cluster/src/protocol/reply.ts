@@ -1,9 +1,8 @@
 // The response to a request between hosts, with the details that a retry needs.
 import { ByteReader, QuorateError, isQuorateError } from '@quorate/core'
 import type { ByteWriter, ErrorCode, NodeId } from '@quorate/core'
-import { releasedReason } from '../compat/reasons.ts'
 import type { Reason } from '../reasons.ts'
-import { REASONS } from '../reasons.ts'
+import { REASONS, unstatedReason } from '../reasons.ts'
 
 /** Why a request was not done. */
 export interface ReplyError {
@@ -60,7 +59,7 @@ export function readReply(bytes: Uint8Array): Reply {
   reader.end()
   const hasReason = field >= FIRST_REASON && code !== 'EPOCH_MISMATCH'
   const epoch = hasReason ? 0 : field
-  const reason = hasReason ? REASONS[field - FIRST_REASON] : releasedReason({ code, message })
+  const reason = hasReason ? REASONS[field - FIRST_REASON] : unstatedReason({ code, message })
   const retryable = status === 2
   const error = { code, message, leader: leader === '' ? undefined : leader, epoch, retryable }
   return { ok: false, mapVersion, error: { ...error, ...(reason && { reason }) } }

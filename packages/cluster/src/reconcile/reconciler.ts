@@ -172,11 +172,6 @@ export class Reconciler implements Administration {
     return this.follower.ask(host, request, timeoutMs)
   }
 
-  /** Whether some hosts are all known to have a feature. */
-  async allHave(feature: string, hosts: readonly NodeId[]): Promise<boolean> {
-    return (await this.#context.store.features.without(feature, hosts)) === undefined
-  }
-
   /** Stops following the map and waits for current work. */
   async close(): Promise<void> {
     this.follower.close()

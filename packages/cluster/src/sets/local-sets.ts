@@ -87,7 +87,7 @@ export class LocalSets {
   followFeature(feature: string): () => boolean {
     const { features } = this.store
     const hosts = (): readonly string[] => Object.keys(this.#placement.hosts)
-    features.without(feature, hosts()).catch(() => {})
+    void features.learn(feature, hosts())
     return () => features.allHad(feature, hosts())
   }
 

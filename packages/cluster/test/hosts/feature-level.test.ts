@@ -40,9 +40,7 @@ async function run(disk: Disk, [up, names = 'a b c', isMapConfirmed = true]: Run
   const level = new FeatureLevel(host, 's')
   await level.load(() => isMapConfirmed)
   const features = new HostFeatures({
-    clock,
     level,
-    suspicion: { staysSuspect: async () => true },
     ask: async (id) =>
       id in up
         ? okReply(1, encodeUtf8(JSON.stringify(up[id])))

@@ -2,11 +2,10 @@
 import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { pass, settled } from '@quorate/test-support/time/outcome'
+import { pass } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
-import { HostFeatures, notSupported } from '../../src/hosts/features.ts'
+import { HostFeatures } from '../../src/hosts/features.ts'
 import type { FeatureLook, HostFeaturesContext } from '../../src/hosts/features.ts'
-import { Suspicion } from '../../src/hosts/suspicion.ts'
 import { errorReply, okReply } from '../../src/protocol/reply.ts'
 import type { Reply } from '../../src/protocol/reply.ts'
 import { Peers } from '../support/peers.ts'
@@ -17,55 +16,30 @@ const reporting = (...features: string[]): Reply => okReply(1, encodeUtf8(JSON.s
 const failure = (code: ErrorCode): Reply => errorReply(1, new QuorateError(code, code))
 
 describe('host features', () => {
-  const [older, unresponsive] = [reporting(), failure('UNAVAILABLE')]
-  const featuresOf = (ask: HostFeaturesContext['ask']): HostFeatures =>
-    new HostFeatures({
-      ask,
-      clock: new ManualClock(),
-      suspicion: { staysSuspect: async () => false },
-    })
+  const unresponsive = failure('UNAVAILABLE')
+  const featuresOf = (ask: HostFeaturesContext['ask']): HostFeatures => new HostFeatures({ ask })
 
   test.each([
-    ['all hosts have the feature', reporting('lifetimes'), reporting('lifetimes'), undefined],
-    [
-      'a host has only other features',
-      reporting('lifetimes'),
-      reporting('histories'),
-      { host: 'b', isSilent: false },
-    ],
-    ['a host is unresponsive', reporting('lifetimes'), unresponsive, { host: 'b', isSilent: true }],
-    [
-      'one host is unresponsive and another is outdated',
-      unresponsive,
-      older,
-      { host: 'b', isSilent: false },
-    ],
+    ['all hosts have it', reporting('lifetimes'), reporting('lifetimes'), true],
+    ['a host has only other features', reporting('lifetimes'), reporting('histories'), false],
+    ['a host is unresponsive', reporting('lifetimes'), unresponsive, false],
     [
       'a peer reports for an unresponsive host',
       reporting('lifetimes', 'lifetimes@b'),
       unresponsive,
-      undefined,
+      true,
     ],
     [
       'a host contradicts the report of a peer',
       reporting(),
       reporting('lifetimes', 'lifetimes@a'),
-      { host: 'a', isSilent: false },
+      false,
     ],
-    [
-      'a response is malformed',
-      reporting('lifetimes'),
-      okReply(1, Uint8Array.of(1)),
-      { host: 'b', isSilent: true },
-    ],
-  ])('are resolved when %s', async (_, a, b, without) => {
-    const times: number[] = []
-    const features = featuresOf(async (host, { timeoutMs }) => {
-      times.push(timeoutMs)
-      return host === 'a' ? a : b
-    })
-    expect(await features.without('lifetimes', ['a', 'b'], 600)).toEqual(without)
-    expect([features.allHave('lifetimes', ['a', 'b']), times]).toEqual([!without, [300, 300]])
+    ['a response is malformed', reporting('lifetimes'), okReply(1, Uint8Array.of(1)), false],
+  ])('decide whether a feature is usable when %s', async (_, a, b, isUsable) => {
+    const features = featuresOf(async (host) => (host === 'a' ? a : b))
+    await features.learn('lifetimes', ['a', 'b'])
+    expect(features.allHave('lifetimes', ['a', 'b'])).toBe(isUsable)
   })
 
   test('are polled until a host responds, and again after it reconnects', async () => {
@@ -83,42 +57,6 @@ describe('host features', () => {
     stop()
     expect([peers.clock.pending, peers.listeners.size]).toEqual([0, 0])
   })
-
-  test.each([
-    ['connects in time', 700, 'reachable', true],
-    ['stays unreachable', 750, 'unreachable', false],
-    ['is unreachable when the store is closed', 700, 'closed', true],
-  ] as const)(
-    'decide whether a refusal is retryable for a suspect host that %s',
-    async (_, afterMs, state, retryable) => {
-      const peers = new Peers()
-      const { clock, host } = peers
-      const suspicion = new Suspicion({ host, store: 's', hosts: () => ['b'] })
-      peers.set('b', 'unreachable')
-      clock.advance(500)
-      const features = new HostFeatures({ ask: async () => unresponsive, clock, suspicion })
-      const refused = features.refusal('lifetimes', ['b'], 1_000)
-      await settled()
-      await pass(clock, afterMs, 50)
-      if (state === 'closed') suspicion.close()
-      else peers.set('b', state)
-      expect(await refused).toMatchObject({ code: 'NOT_SUPPORTED', retryable })
-      suspicion.close()
-      expect(clock.pending).toBe(0)
-    },
-  )
-
-  test.each([
-    [true, false, true],
-    [true, true, false],
-    [false, false, false],
-  ])(
-    'of a host with unresponsive: %s and unreachable: %s give retryable: %s',
-    (isSilent, isAway, retryable) => {
-      const error = notSupported({ host: 'b', isSilent }, isAway)
-      expect(error).toMatchObject({ code: 'NOT_SUPPORTED', retryable, details: { host: 'b' } })
-    },
-  )
 })
 
 test.each([
@@ -132,8 +70,6 @@ test.each([
     ['c', reporting('lifetimes')],
   ])
   const features = new HostFeatures({
-    clock,
-    suspicion: { staysSuspect: () => Promise.resolve(false) },
     ask: (host) => Promise.resolve(replies.get(host) as Reply),
   })
   let onPeer = (_event: object): void => {}
@@ -143,18 +79,18 @@ test.each([
   }
   const host = { clock, logger: silentLogger, on, reachable: () => true } as FeatureLook['host']
   features.learnEarly({ host, hosts: () => HOSTS })
-  const refusal = async (): Promise<QuorateError | undefined> => {
+  const isUsable = async (): Promise<boolean> => {
     await pass(clock, 1_000, 250)
-    return features.refusal('lifetimes', HOSTS, 1_000)
+    return features.allHave('lifetimes', HOSTS)
   }
-  expect(await refusal()).toBeUndefined()
+  expect(await isUsable()).toBe(true)
 
   replies.set('c', reporting())
   for (const state of states) onPeer({ peer: 'c', state })
-  expect((await refusal())?.message).toContain('host c runs an older release')
-  expect(features.allHave('lifetimes', HOSTS)).toBe(false)
+  expect(await isUsable()).toBe(false)
   expect(features.report()).not.toContain('lifetimes@c')
 
   replies.set('c', reporting('lifetimes'))
-  expect(await refusal()).toBeUndefined()
+  for (const state of states) onPeer({ peer: 'c', state })
+  expect(await isUsable()).toBe(true)
 })

@@ -17,8 +17,6 @@ const OLD = reporting('version=0.7.0')
 async function hostAmong(replies: Record<string, Reply>) {
   const [clock, errors] = [new ManualClock(), [] as unknown[]]
   const features = new HostFeatures({
-    clock,
-    suspicion: { staysSuspect: async () => false },
     ask: async (id) => replies[id] ?? CURRENT,
   })
   let onPeer = (_event: object): void => {}
@@ -48,6 +46,14 @@ test.each<[string, boolean, Reply]>([
   // What b remembers of c may be outdated.
   const { oldPeers } = await hostAmong({ b: reporting('version=0.8.0', 'version=0.7.0@c'), c })
   expect(HOSTS.filter((id) => oldPeers.has(id))).toEqual(isRefused ? ['c'] : [])
+})
+
+test.each<[string, boolean, Reply]>([
+  ['reports 0.8.0', true, CURRENT],
+  ['reports 0.7.0', false, OLD],
+  ['is still starting', false, errorReply(1, new QuorateError('NOT_LEADER', 'starting'))],
+])('a peer that %s may exchange consensus messages: %s', async (_, isSupported, reply) => {
+  expect(await new HostFeatures({ ask: async () => reply }).isSupported('b')).toBe(isSupported)
 })
 
 test('old peers are logged once, are an obstacle as a majority, and are accepted after their upgrade', async () => {

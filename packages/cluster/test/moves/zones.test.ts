@@ -5,7 +5,7 @@ import { ManualSet } from '../support/manual-set.ts'
 
 const voters = ['a', 'b', 'c']
 
-test('zones are recorded only once every host is known to support them', async () => {
+test('zones are recorded while a host is unreachable, and its own follows', async () => {
   const cluster = new ManualSet(...voters)
   await cluster.startHosts({
     via: 'a',
@@ -18,7 +18,7 @@ test('zones are recorded only once every host is known to support them', async (
   await cluster.run(cluster.clusters.get('b')!.identity.decided)
   cluster.network.cut('c')
   await pass(cluster.clock, 8_000, 100)
-  expect((await cluster.placement()).zones).toBeUndefined()
+  expect((await cluster.placement()).zones).toEqual({ a: 'zone-a', b: 'zone-b' })
   cluster.network.heal('c')
   await pass(cluster.clock, 8_000, 100)
   const { zones } = await cluster.run(cluster.clusters.get('a')!.status())

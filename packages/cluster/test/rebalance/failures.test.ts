@@ -21,15 +21,12 @@ test('a failure is timed from its first report until a report omits it', async (
   expect(lasting).toEqual([[], [], [3], [4], [4]])
 })
 
-test.each([
-  ['OUTCOME_UNKNOWN', [3]],
-  // The host was downgraded to a release without this request.
-  ['MALFORMED', []],
-] as const)('after a request fails with %s, the failed shards are %j', async (code, lasting) => {
+test('a failed request does not interrupt the failure of a shard', async () => {
   const clock = new ManualClock()
   const report = okReply(1, encodeAnswerJson({ shards: [3], isUnsound: true }))
   const ask = async (): Promise<Reply> => {
-    if (clock.now() === 1_000) return errorReply(0, new QuorateError(code, 'no report'))
+    if (clock.now() === 1_000)
+      return errorReply(0, new QuorateError('OUTCOME_UNKNOWN', 'no report'))
     return report
   }
   const failures = new Failures(clock, { ask })
@@ -37,7 +34,7 @@ test.each([
     await failures.poll(['a'])
     clock.advance(1_000)
   }
-  expect([...failures.lasting(3_000).keys()]).toEqual(lasting)
+  expect([...failures.lasting(3_000).keys()]).toEqual([3])
 })
 
 test('replicas of a closed store count as failed only while its host is reachable', async () => {

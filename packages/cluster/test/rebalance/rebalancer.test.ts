@@ -64,7 +64,7 @@ class World {
   readonly refusing = new Set<string>()
   readonly failed: Record<string, FailedReplicas> = {}
   /** What each host responds about its replicas, or the error code instead. */
-  problems: Record<string, ReplicaProgress['problem'] | 'TIMEOUT' | 'MALFORMED'> = {}
+  problems: Record<string, ReplicaProgress['problem'] | 'TIMEOUT'> = {}
   readonly metrics: Record<string, number> = {}
   /** Called before each quorum read of the map. */
   onBarrier: (options: { signal: AbortSignal }) => Promise<void> | void = () => {}
@@ -202,7 +202,7 @@ class World {
   #onHost(host: string, request: PlacementRequest): Uint8Array {
     if (request.op === 'progress') {
       const problem = this.problems[host]
-      if (problem === 'TIMEOUT' || problem === 'MALFORMED') throw new QuorateError(problem, '')
+      if (problem === 'TIMEOUT') throw new QuorateError(problem, '')
       return encodeAnswerJson({ problem })
     }
     if (request.op === 'prepare') this.#steps.push(`${request.shard}: prepare ${host}`)
@@ -698,7 +698,6 @@ describe.each([
     ['ab', { b: 'joining', c: 'stalled' }, 'abc'],
     ['ab', { b: 'stalled' }, 'abc'],
     ['ab', { b: 'TIMEOUT' }, 'abc'],
-    ['ab', { b: 'MALFORMED' }, 'ab'],
     ['ab', { c: 'joining' }, 'ab'],
     ['abd', { d: 'stalled' }, 'abc'],
     ['abd', { b: 'stalled' }, 'abd'],

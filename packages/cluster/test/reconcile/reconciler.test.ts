@@ -1,14 +1,10 @@
 // When a host starts and drops replicas to follow the shard map, and how it responds to the map leader.
-import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { Follower, MOVED, mapOf } from '@quorate/test-support/cluster/follower'
 import { outcomeOf, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { MapMachine, encodeChange } from '../../src/map/map-machine.ts'
-import { encodeRequest } from '../../src/protocol/admin.ts'
+import { encodeChange } from '../../src/map/map-machine.ts'
 import type { PlacementRequest } from '../../src/protocol/admin.ts'
-import { AdminHandler } from '../../src/reconcile/admin-handler.ts'
-import type { AdminParts } from '../../src/reconcile/admin-handler.ts'
 import type { ReconcilerContext } from '../../src/reconcile/context.ts'
 
 describe('the reconciler', () => {
@@ -164,31 +160,3 @@ describe('the reconciler', () => {
     expect(await new Follower('a').answer({ op: 'prepare-map' })).toBe(true)
   })
 })
-
-test.each([
-  ['down', /^host c is down .* if it is lost, drain it/],
-  ['up', /^upgrade c$/],
-])(
-  'setReplicas names the remedy for a host of unknown release that is %s',
-  async (state, message) => {
-    const details = { host: 'c' }
-    const store = {
-      host: { limits: { membersMax: 9 }, reachable: () => state === 'up' },
-      features: {
-        refusal: async () => new QuorateError('NOT_SUPPORTED', 'upgrade c', { details }),
-      },
-    }
-    const replica = { readBarrier: async () => {}, consensus: () => ({ role: 'leader' }) }
-    const mapReplica = { require: () => ({ replica, machine: new MapMachine(mapOf(1)) }) }
-    const handler = new AdminHandler(
-      { store } as unknown as ReconcilerContext,
-      { mapReplica, hooks: {} } as unknown as AdminParts,
-    )
-    const request = encodeRequest({ op: 'set-replicas', replicas: 2, operation: 'o' })
-    await expect(handler.answer(request, 1_000)).rejects.toMatchObject({
-      code: 'NOT_SUPPORTED',
-      message: expect.stringMatching(message),
-      details,
-    })
-  },
-)

@@ -1,13 +1,7 @@
 // Subscriptions, listings and restores of a store with `perKey`, on simulated hosts.
 import { expect, test } from 'vitest'
-import {
-  backupSections,
-  connectStore,
-  defineStore,
-  hostStore,
-  serveStores,
-  withTasks,
-} from '../../src/index.ts'
+import { connectStore, defineStore, hostStore, serveStores, withTasks } from '../../src/index.ts'
+import { backupSections } from '../../src/backup/section.ts'
 import type { Cluster, StandaloneCluster } from '../../src/index.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { RECORDS } from '../../src/store/section-import.ts'

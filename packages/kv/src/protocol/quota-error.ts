@@ -1,6 +1,6 @@
 // Tells a refusal for a quota from one for a full disk. Both have the code `NO_SPACE`, which every released client
 // treats as "not applied".
-import { releasedReason } from '@quorate/cluster/internal'
+import { unstatedReason } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 
 /** How the message of such a refusal begins. Hosts and clients of release 0.8.0 match it where an error has no reason. */
@@ -24,6 +24,6 @@ export const QUOTA_EXCEEDED = 'quota exceeded: '
 export function isQuotaExceeded(error: unknown): boolean {
   return (
     isQuorateError(error, 'NO_SPACE') &&
-    (error.details['reason'] ?? releasedReason(error)) === 'quota-exceeded'
+    (error.details['reason'] ?? unstatedReason(error)) === 'quota-exceeded'
   )
 }

@@ -1,6 +1,6 @@
 // A host's side of backup and restore: it lists and streams sections, and fences the shards it leads.
-import { backupSections } from '@quorate/cluster'
 import {
+  backupSections,
   CLUSTER_IDS_MAX,
   SectionServer,
   clusterIdsOf,

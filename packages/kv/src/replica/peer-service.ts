@@ -26,7 +26,6 @@ export interface ServedStore {
   readonly service: string
   readonly fingerprint: number
   readonly routes: Pick<RouteTable, 'version' | 'all'>
-  readonly callers: Set<NodeId>
   handle(request: KvRequest, respond: Respond): void
 }
 
@@ -87,7 +86,6 @@ export class PeerService {
         if (this.#rejects?.(from)) throw foreignHost(from)
         const reader = new ByteReader(bytes)
         this.#checkFingerprint(reader.uint32())
-        this.#store.callers.add(from)
         const request = readRequest(bytes.subarray(4))
         const { frameBytesMax } = this.#store.host.limits
         const handle = (): void =>

@@ -1,6 +1,7 @@
 // Runs a scenario against a log on simulated hosts, in simulated time.
 import type { BackupSection } from '@quorate/cluster'
-import { backupSections, createCluster } from '@quorate/cluster'
+import { createCluster } from '@quorate/cluster'
+import { backupSections } from '@quorate/cluster/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { CrashFs, SimClient, SimCluster } from '@quorate/sim'

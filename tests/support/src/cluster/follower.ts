@@ -77,12 +77,14 @@ export class Follower {
         clock,
         logger: silentLogger,
         metrics: noMetrics,
+        reachablePeers: () => [],
+        stored: () => [],
+        spareDiskBytes: () => Infinity,
         reachable: (other: string) => other !== 'a',
         stores: () => this.isStored,
         health: () => ({ reasons: [] }),
       },
       routes: { version: 1, all: [] },
-      callers: [],
       router: {
         admin: async () => {
           // The limit breaks a busy loop.

@@ -123,7 +123,11 @@ describe('the leader of a shard', () => {
     }
     const served = { replica, proposeTimed: replica.propose, machine: log.machine }
     const time = { timeMs: () => 1, isTimeAgreed: () => true }
-    const store = { host: { id: 'a' }, ...time, replica: () => served } as unknown as Store
+    const store = {
+      host: { id: 'a', reachablePeers: () => [] },
+      ...time,
+      replica: () => served,
+    } as unknown as Store
     return {
       ask: (request) => answerForGroup(store, decodeAdmin(encodeAdmin(request)), 77),
       calls,
