@@ -16,7 +16,7 @@ const CALL = {
   name: 'add',
   args: { 0: 1, length: 1 },
 }
-const OPEN = { type: 'open', nonce: 7, initial: {} }
+const OPEN = { type: 'open', nonce: 7 }
 const checked = (request: unknown, user?: string): unknown =>
   JSON.parse(JSON.stringify(checkedCommands([JSON.stringify(request)], user)[0]))
 
