@@ -210,7 +210,7 @@ describe('a host that has promised to check its clients', () => {
       mark: { exists: false },
       held: () => undefined,
       map: () => ({ replica: { consensus, readBarrier }, machine }),
-      ask: () => Promise.reject(new QuorateError('MALFORMED', 'it cannot be read')),
+      ask: () => Promise.reject(new QuorateError('TIMEOUT', 'it has not responded')),
     } as unknown as UserKeeperContext)
     const joining = { type: 'host', id: 'd', state: 'active' } as const
     const joined = keeper.admit(joining, 60_000, () => Promise.resolve(new Uint8Array(0)))
@@ -235,7 +235,7 @@ describe('a host that has promised to check its clients', () => {
       held: () => undefined,
       map: () => ({ replica: { consensus, propose, readBarrier }, machine }),
       async ask(host: string) {
-        if (host === 'd') throw new QuorateError('MALFORMED', 'it cannot be read')
+        if (host === 'd') throw new QuorateError('TIMEOUT', 'it has not responded')
         await promised
       },
     } as unknown as UserKeeperContext)

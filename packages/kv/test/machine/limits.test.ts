@@ -270,7 +270,7 @@ describe('lifetimes', () => {
     expect([...at(1_049), ...at(1_050)]).toEqual([false, 2, true, 1])
   })
 
-  test('that a command keeps or changes are remembered as newer than the first release', async () => {
+  test('that a command keeps or changes are remembered as commands above version 1', async () => {
     for (const op of [put('k', '', 1), rewrite('k', ''), touch('k', 1)]) {
       const shard = new Shard()
       shard.do([], [op])

@@ -254,7 +254,7 @@ async function toTheEnd(
     aheadMs: () => Promise.resolve(0),
     commandBytesMax: 1_047_552,
     limitRate: () => Promise.resolve(),
-    stalled: new StalledSplits({ now: () => 0 }, 0),
+    stalled: new StalledSplits({ now: () => 0 }, Number.POSITIVE_INFINITY),
     change: () => Promise.resolve(),
     isStopped: () => false,
     ...own,

@@ -1,9 +1,11 @@
 // No command waits for the features of a host, and hosts still report them to peers that ask.
-import { decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
 import { testCluster } from '@quorate/test-support/kv/cluster'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { eventually } from '@quorate/test-support/time/eventually'
-import { expect, test } from 'vitest'
+import { pass } from '@quorate/test-support/time/outcome'
+import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
@@ -12,14 +14,23 @@ import { Log, put, touch } from '../support/machine.ts'
 const partitioner = hashRing({ members: ['a', 'b', 'c'], shards: 2, replicas: 3 })
 const later = { ttlMs: 3_600_000 }
 
-test('all commands work while a member has never started', async () => {
-  await using cluster = await testCluster({ hosts: ['a', 'b'], kv: { partitioner, managed: {} } })
-  const kv = cluster.kv('a')
+test('all commands work while a host that has never reported its features is down', async () => {
+  const hosts = new StillHosts('a', 'b', 'c')
+  const absent = await hosts.store('c', { partitioner })
+  vi.spyOn(storeOf(absent).features, 'report').mockImplementation(() => {
+    throw new QuorateError('UNAVAILABLE', 'no report')
+  })
+  const kv = await hosts.store('a', { partitioner })
+  await hosts.store('b', { partitioner })
+  await pass(hosts.clock, 5_000, 50)
+  hosts.network.cut('c')
+  await pass(hosts.clock, 5_000, 50)
   const keys = Array.from({ length: 16 }, (_, at) => `key-${at}`)
   expect(new Set(keys.map((key) => kv.shardOf(key))).size).toBe(2)
-  await kv.atomically((tx) => keys.forEach((key) => tx.put(key, 'v')))
-  expect([await kv.count(), await kv.touch('key-0', later)]).toEqual([keys.length, true])
-  await (await kv.lease(later)).release()
+  await hosts.run(kv.atomically((tx) => keys.forEach((key) => tx.put(key, 'v'))))
+  expect(await hosts.run(kv.count())).toBe(keys.length)
+  expect(await hosts.run(kv.touch('key-0', later))).toBe(true)
+  await hosts.run(kv.lease(later).then((lease) => lease.release()))
 })
 
 test('a host reports the features that its peers of release 0.8.0 wait for', async () => {

@@ -155,7 +155,7 @@ async function split(splitting: Splitting): Promise<{ endMs: number; steps: read
     aheadMs: (shard: 0 | 1) => delayed(() => (isOlder ? undefined : leadMs(shard))),
     commandBytesMax: 1_000,
     limitRate: async () => {},
-    stalled: new StalledSplits(clock, 0),
+    stalled: new StalledSplits(clock, Number.POSITIVE_INFINITY),
     change: async () => {},
     isStopped: () => false,
   } as unknown as RangeTransferContext

@@ -265,7 +265,7 @@ describe('a request', () => {
   ])('%j is decoded, and rejected if any field is invalid', (request) => {
     expect(decodeAdmin(json(request))).toEqual(request)
     for (const field of Object.keys(request)) {
-      for (const wrong of field === 'capture' ? [null, 0.5] : [null, -1, 0.5]) {
+      for (const wrong of field === 'capture' || field === 'cut' ? [null, 0.5] : [null, -1, 0.5]) {
         const error = thrownBy(() => decodeAdmin(json({ ...request, [field]: wrong })))
         expect(error, `${field}: ${wrong}`).toMatchObject({ code: 'MALFORMED' })
       }
