@@ -46,7 +46,7 @@ const layers = {
     '*.ts',
   ],
   kv: [
-    'index.ts',
+    'index.ts internal.ts',
     'server traced-store.ts',
     'create-kv.ts recover-kv.ts',
     'client embedded engine recovery',
