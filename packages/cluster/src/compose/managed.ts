@@ -285,9 +285,9 @@ interface HeldMap {
   rebalancer?: Rebalancer
 }
 
-/** Names the disk in the map. After a repair, or without a host record, every start counts as a new disk. */
+/** Names the disk in the map. After a repair, every start counts as a new disk. */
 function votingDisk(host: Host, disk: string): string {
-  if (host.mayLackGroups !== true && host.guard !== undefined) return disk
+  if (host.mayLackGroups !== true) return disk
   return `${disk}-${host.clock.wallNow()}-${host.random.fork('disk').uint32()}`
 }
 
