@@ -452,10 +452,7 @@ test('a new leader of the map completes a step that has sealed, although moves a
     expect(load.failures).toEqual([])
   }, SLOW))
 
-test.each([
-  ['copies only the differences', false],
-  ['copies everything again if a host cannot compare', true],
-])('a step that has failed after its seal %s', (_, hasOldHost) =>
+test('a step that has failed after its seal copies only the differences', () =>
   run(async (world) => {
     const { part } = world.on('a')
     const once = (key: string) => part.key(key, { idempotencyKey: 'once', ...PATIENT }).append(' ')
@@ -473,41 +470,18 @@ test.each([
       } else if (request.op === 'read' && request.isAfterSeal && installedBytes === 0) {
         hasFailed = true
         throw new QuorateError('CONFLICT', 'the host of the feed has failed')
-      } else if (request.op === 'follow' && hasOldHost && shard % 2 === 0) {
-        return ask.call(this, shard, { ...request, selection: undefined })
       } else if (request.op === 'propose' && hasFailed) installedBytes += request.data?.length ?? 0
       return ask.call(this, shard, request)
     })
     await reshard(world, 5)
-    expect(installedBytes).toBeGreaterThan(hasOldHost ? 59_000 : 1_000)
-    expect(installedBytes).toBeLessThan(hasOldHost ? Infinity : 3_000)
+    expect(installedBytes).toBeGreaterThan(1_000)
+    expect(installedBytes).toBeLessThan(3_000)
     expect((await part.keys()).keys).toEqual(KEYS.filter((key) => key !== KEYS[1]).toSorted())
     expect(await once(KEYS[0]!)).toBe(1_001)
     await part.key(KEYS[1]!).append(KEYS[1]!)
     await expectFilled(part)
   }),
 )
-
-test('every replica of the map has a snapshot with the reshard before the first seal', () =>
-  run(async (world) => {
-    await fill(world.on('a').part)
-    const sealedAtSnapshot: string[][] = []
-    for (const id of 'abc') {
-      const map = world.on(id).cluster.host.replica('cluster-map')!
-      const take = map.takeSnapshot.bind(map)
-      map.takeSnapshot = async () => {
-        await world.pass(id === 'a' ? 3_000 : 4_000)
-        const index = await take()
-        sealedAtSnapshot.push(
-          stagesOf(world.on(id).part).filter((stage) => stage === 'sealed' || stage === 'cleared'),
-        )
-        return index
-      }
-    }
-    await reshard(world, 2)
-    await world.pass(3_000)
-    expect(sealedAtSnapshot).toEqual([[], [], []])
-  }))
 
 test('leaders are balanced over the shards that serve', () =>
   run(

@@ -46,3 +46,22 @@ test.skipIf(!hasReleases()).each(['0.7.0', '0.2.0'] as const)(
     expect((await a.kv.get('key', PATIENT))?.text()).toBe('meanwhile')
   },
 )
+
+test.skipIf(!hasReleases())('a host of 0.7.0 gets no entries from upgraded hosts', async () => {
+  const released = (await import((await buildRelease('0.7.0')).library)) as typeof current
+  const directory = temporaryDirectory()
+  const ports = await freePorts(IDS.length)
+  const peers = Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`]))
+  const host = { logger: silentLogger }
+  const start = async (library: typeof current, id: string) =>
+    directory.own(await library.openStore({ id, data: directory.path, peers, shards: 1, host }))
+  const [first, second, c] = await Promise.all(IDS.map((id) => start(released, id)))
+  await c!.kv.put('key', 'before', PATIENT)
+  await Promise.all([first!.close(), second!.close()])
+  const lastIndex = () => c!.kv.replica(0)!.consensus().lastIndex
+  const [a] = await Promise.all(['a', 'b'].map((id) => start(current, id)))
+  const before = lastIndex()
+
+  for (let count = 0; count < 20; count++) await a!.kv.put('key', 'after', PATIENT)
+  expect(lastIndex()).toBe(before)
+})

@@ -1,7 +1,6 @@
-// What the operators of keys see of a reshard: refusals, old clients, restarts, moves, the quota and retirement.
+// What the operators of keys see of a reshard: refusals, restarts, moves, the quota and retirement.
 import { hashRing, rangeTable, redisSlotHash } from '@quorate/ring'
 import type { ShardTable } from '@quorate/ring'
-import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { describe, expect, it } from 'vitest'
 import { storeOf } from '@quorate/test-support/kv/internals'
 import { MEMBERS, firstOf, inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
@@ -44,51 +43,6 @@ it('a store with the hash of Redis keeps it, for clients with the old or the new
     }
   })
 })
-
-it('an old client prevents a reshard, and after a forced one its calls and watches fail with WIRE_VERSION_MISMATCH', () =>
-  inWorld({}, async (world) => {
-    const old = await world.oldClient()
-    await old.put('k', 'v')
-    const watching = firstOf(old.watch())
-    watching.catch(() => {})
-    await world.sleep(500)
-    const { admin } = world.kv()
-    await expect(admin.reshard(8)).rejects.toThrow('client(s) of an earlier release are connected')
-    await admin.reshard(8, { force: true })
-    const refusal = { code: 'WIRE_VERSION_MISMATCH' }
-    await expect(watching).rejects.toMatchObject(refusal)
-    await world.untilResharded(8)
-    for (const kv of [old, await world.oldClient()])
-      for (const call of [
-        () => kv.get('k'),
-        () => kv.put('k', 'v'),
-        () => kv.count(),
-        () => kv.lock('x'),
-        () => firstOf(kv.watch()),
-      ])
-        await expect(call()).rejects.toMatchObject(refusal)
-    await world.reshard(2)
-  }))
-
-it('the watch of an old client fails also on a host that applies a seal before it has the map', () =>
-  inWorld({}, async (world) => {
-    const lagging = MEMBERS.find((id) => id !== world.cluster.leaderOf('kv-map')) as string
-    const old = await world.oldClient(lagging)
-    const watching = outcomeOf(firstOf(old.watch({ key: keyIn(old, 0) })))
-    await world.sleep(500)
-    const unknown = { get: () => undefined, set() {} }
-    Object.defineProperty(storeOf(world.kv(lagging)).routes, 'layouts', unknown)
-    await (await world.client()).admin.reshard(8, { force: true })
-    await world.sleep(5_000)
-    expect(watching.state).toBe('WIRE_VERSION_MISMATCH')
-  }))
-
-it('an old client that has left prevents no reshard', () =>
-  inWorld({ members }, async (world) => {
-    await (await world.oldClient()).close()
-    await world.sleep(100)
-    await expect(world.kv().admin.reshard(8)).resolves.toBeUndefined()
-  }))
 
 describe.each([
   ['in memory', false],

@@ -127,23 +127,6 @@ export class World {
     })
   }
 
-  /** A client that, like those of release 0.5.0, sends nothing but the hello in its first frame. With `host`, every address leads there. */
-  oldClient(host?: NodeId): Promise<KvClient> {
-    return this.client({}, (dialer) => ({
-      async dial(address, ...rest) {
-        const connection = await dialer.dial(host ?? address, ...rest)
-        const send = connection.send.bind(connection)
-        connection.send = (frame) => {
-          connection.send = send
-          return send(
-            frame.subarray(0, 4 + new DataView(frame.buffer, frame.byteOffset).getUint32(0, true)),
-          )
-        }
-        return connection
-      },
-    }))
-  }
-
   /** Orders a reshard, and waits until it is complete and its old shards are cleared. */
   async reshard(shards: number): Promise<void> {
     await this.kv().admin.reshard(shards)
