@@ -495,8 +495,8 @@ export const mutants: readonly Mutant[] = [
     also: [
       {
         file: `${src}/receive.ts`,
-        find: 'import { assertNever }',
-        replace: 'import { assertNever, isMember }',
+        find: "import { assertNever, GONE_STAMP } from '@quorate/core/internal'",
+        replace: "import { assertNever, GONE_STAMP } from '@quorate/core/internal'\nimport { isMember } from '@quorate/core'",
       },
     ],
     breaks: 'A leader that was replaced while it slept votes for a member that was added since.',

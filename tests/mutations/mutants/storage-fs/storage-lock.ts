@@ -124,7 +124,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-lock-sockets-required',
-    file: `${src}/compat/legacy-lock.ts`,
+    file: `${src}/lock/named-lock.ts`,
     find: 'FORBIDDEN.includes(systemCode(error))',
     replace: 'false',
     breaks: 'A process that may make no sockets starts with the lock of the kernel.',
