@@ -496,7 +496,8 @@ export const mutants: readonly Mutant[] = [
       {
         file: `${src}/receive.ts`,
         find: "import { assertNever, GONE_STAMP } from '@quorate/core/internal'",
-        replace: "import { assertNever, GONE_STAMP } from '@quorate/core/internal'\nimport { isMember } from '@quorate/core'",
+        replace:
+          "import { assertNever, GONE_STAMP } from '@quorate/core/internal'\nimport { isMember } from '@quorate/core'",
       },
     ],
     breaks: 'A leader that was replaced while it slept votes for a member that was added since.',
