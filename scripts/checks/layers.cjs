@@ -3,7 +3,7 @@
 
 /**
  * The rows of each package's `src`, top first. `*.ts` stands for the files of `src` that no other row names. `a+b` is one
- * layer: code in `compat` belongs to the folder whose old format it handles.
+ * layer: code in `stored-formats` belongs to the folder whose old format it handles.
  */
 const layers = {
   runtime: [
@@ -37,12 +37,12 @@ const layers = {
     'operate',
     'backup rebalance recovery',
     'reconcile',
-    'sets identity+compat/host-mark.ts',
+    'sets identity',
     'hosts plan time',
     'map routing',
     'api rpc streams',
     'protocol',
-    'compat',
+    'stored-formats',
     '*.ts',
   ],
   kv: [

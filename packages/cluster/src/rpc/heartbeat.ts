@@ -36,8 +36,6 @@ interface HeartbeatContext {
 export class Heartbeat {
   /** The time without data. Ticks count it, so a pause of this process does not add to it. */
   quietMs = 0
-  /** The time without a complete frame. */
-  withoutFrameMs = 0
   /** The silence after which the connection is suspect. */
   limitMs: number
   isSuspect = false
@@ -62,7 +60,6 @@ export class Heartbeat {
 
   onFrame(): void {
     this.#hasPinged = false
-    this.withoutFrameMs = 0
     this.#onData()
   }
 
@@ -86,7 +83,6 @@ export class Heartbeat {
     this.#receivedBytes = this.#context.receivedBytes()
     if (this.#receivedBytes - before >= PROGRESS_BYTES_MIN) this.#onData()
     this.quietMs += TICK_MS
-    this.withoutFrameMs += TICK_MS
     if (!this.#hasPinged) {
       this.#withoutPingMs += TICK_MS
       const needsProbe = this.limitMs > SUSPECT_AFTER_MS && this.#withoutPingMs >= PROBE_AFTER_MS

@@ -87,7 +87,7 @@ export class LocalSets {
   followFeature(feature: string): () => boolean {
     const { features } = this.store
     const hosts = (): readonly string[] => Object.keys(this.#placement.hosts)
-    void features.learn(feature, hosts())
+    features.learn(feature, hosts()).catch(() => {})
     return () => features.allHad(feature, hosts())
   }
 

@@ -480,8 +480,7 @@ test('a step that has failed after its seal copies only the differences', () =>
     expect(await once(KEYS[0]!)).toBe(1_001)
     await part.key(KEYS[1]!).append(KEYS[1]!)
     await expectFilled(part)
-  }),
-)
+  }))
 
 test('leaders are balanced over the shards that serve', () =>
   run(

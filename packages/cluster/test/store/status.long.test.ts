@@ -4,6 +4,7 @@ import { replicate } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { PlacedSet, SetStatus } from '../../src/index.ts'
+import type { StoreReport } from '../../src/sets/store-report.ts'
 import { withStoreStatus } from '../../src/sets/store-status.ts'
 import { simulated } from '../support/world.ts'
 
@@ -84,7 +85,9 @@ test('a cluster with users hides the error of a migration', () => {
     replicas: [[0, 1, 9]],
     failure,
   } as const
-  const reports = new Map([['a', { kinds: [kind], leads: new Map(), stores: [store] }]])
+  const reportOf = (own: StoreReport) => ({ kinds: [kind], leads: new Map(), stores: [own] })
+  const earlier = { ...store, version: 1, failure: undefined }
+  const reports = new Map(Object.entries({ a: reportOf(store), b: reportOf(earlier) }))
   const status = withStoreStatus({ unavailable: [] } as unknown as SetStatus, set, reports, true)
   expect(status.store?.problems).toEqual([expect.stringContaining("see the host's log")])
   expect(JSON.stringify(status)).not.toContain('secret')
