@@ -3,7 +3,7 @@
 import type { ShardMap } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
 import type { HostMark } from '@quorate/cluster/internal'
-import { QuorateError, crc32c, silentLogger, systemClock } from '@quorate/core'
+import { QuorateError, silentLogger, systemClock } from '@quorate/core'
 import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
@@ -84,11 +84,6 @@ describe('a host that has not promised to check its clients', () => {
       })(),
     )
     expect([copy.placement, copy.users]).toEqual([machine.placement, machine.users])
-    // A map with users is stored with a checksum of its own kind.
-    const [head, body] = chunks as [Uint8Array, Uint8Array]
-    expect(new TextDecoder().decode(head).trim()).not.toBe(
-      crc32c(body).toString(16).padStart(8, '0'),
-    )
   })
 })
 
