@@ -34,6 +34,17 @@ test.each([
   })
 })
 
+test('the option authorize is also refused as a method of a class', () => {
+  class Options {
+    authorize(): void {
+      throw new Error('no')
+    }
+  }
+  expect(() => checkOf(new Options())).toThrow(
+    'got a function; remove it, and move its checks into allow,',
+  )
+})
+
 test('a policy that is no function is refused', () => {
   expect(() => checkOf({ allow: true })).toThrow('allow of serve must be a function, got boolean')
 })

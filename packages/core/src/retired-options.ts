@@ -45,7 +45,11 @@ export function rejectRetiredValue(options: object, name: string, of: string): v
   if (retired === undefined) return
   const value: unknown = Reflect.get(options, name)
   if (value === undefined || value === retired.accepted) return
-  const shown = typeof value === 'object' ? 'an object' : JSON.stringify(value)
-  const message = `the option "${name}" of ${of} is no longer supported, got ${shown}; remove it, and ${retired.step}`
+  const message = `the option "${name}" of ${of} is no longer supported, got ${shown(value)}; remove it, and ${retired.step}`
   throw new QuorateError('INVALID_OPTIONS', message, { details: { option: name } })
+}
+
+function shown(value: unknown): string {
+  if (typeof value === 'function') return 'a function'
+  return typeof value === 'object' ? 'an object' : JSON.stringify(value)
 }
