@@ -66,7 +66,9 @@ function replayCall(machine: Replaying, call: CallRequest): string {
   }
   const draft = new ReplayDraft()
   try {
-    const response = invokeUnguarded(machine.program, 'command', call, draft.of(machine.state), {})
+    // When the command was logged, `this` was the object of all commands, whatever the program is now.
+    const state = draft.of(machine.state)
+    const response = invokeUnguarded(machine.program, 'command', call, state, commands)
     draft.commit()
     return response
   } catch (error) {

@@ -138,6 +138,28 @@ test("a request that has not run is retryable after another entry's or replica's
   })
 })
 
+test('a replayed command reaches the other commands through this, also in a custom store', async () => {
+  const initial = { count: 0 }
+  const counting = {
+    add: (state: typeof initial): number => ++state.count,
+    twice(state: typeof initial): number {
+      this.add(state)
+      return this.add(state)
+    },
+  }
+  const program = { ...programOf({ initial, commands: counting }), hasContext: true }
+  const machine = new ProgramMachine(program, clock)
+  const replay = async (index: number, request: object): Promise<unknown> => {
+    const [response] = await machine.apply([
+      { index, payload: encodeUtf8(JSON.stringify(request)) },
+    ])
+    return (JSON.parse(decodeUtf8(response as Uint8Array)) as { value?: unknown }).value
+  }
+  const session = await replay(1, { type: 'open', nonce: 1, initial })
+  await replay(2, { type: 'call', session, seq: 1, floor: 1, name: 'twice', args: [] })
+  expect(machine.state).toEqual({ count: 2 })
+})
+
 test('a group that has replayed commands keeps none of them in its log', () => {
   expect(snapshotPolicyOf({ replayedUntil: 1 } as never, { keepEntries: 5 }).keepEntries).toBe(0)
 })
