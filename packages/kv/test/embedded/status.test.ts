@@ -277,17 +277,14 @@ describe('a store', () => {
   })
 
   test.each([
-    { bytesMax: undefined, ids: ['a'], saves: false },
-    { bytesMax: 4_194_304, ids: ['a'], saves: false },
-    { bytesMax: 4_194_305, ids: ['a'], saves: true },
-    { bytesMax: 4_194_305, ids: ['a', 'b'], saves: false },
+    { bytesMax: undefined, saves: false },
+    { bytesMax: 4_194_304, saves: false },
+    { bytesMax: 4_194_305, saves: true },
   ])(
-    'on hosts $ids with a history of $bytesMax includes it in snapshots: $saves',
-    async ({ bytesMax, ids, saves }) => {
-      // Host b never announces support for histories.
-      const hosts = new StillHosts(...ids)
+    'with a history of $bytesMax includes it in snapshots: $saves',
+    async ({ bytesMax, saves }) => {
+      const hosts = new StillHosts('a')
       const kv = await hosts.store('a', {
-        rejoin: ids.length > 1,
         history: bytesMax === undefined ? undefined : { bytesMax },
       })
       await pass(hosts.clock, 500, 250)

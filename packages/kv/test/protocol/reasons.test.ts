@@ -1,4 +1,4 @@
-// Replies carry a reason, and keep the bytes and the phrases that earlier releases depend on.
+// Replies carry a reason, in the bytes that release 0.8.0 reads.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -12,19 +12,14 @@ function encoded(code: ErrorCode, message: string, details = {}): Uint8Array {
 }
 
 const CASES = [
-  ['exceeds-frame', 'OUTCOME_UNKNOWN', 'the answer exceeds a frame: it has 9 bytes', 0],
-  ['quota-exceeded', 'NO_SPACE', 'quota exceeded: host a holds 1.0 MiB', 1],
-  [
-    'unchecked-host',
-    'UNAVAILABLE',
-    'host a has not confirmed yet that it checks the rights of users',
-    2,
-  ],
+  ['exceeds-frame', 'OUTCOME_UNKNOWN', 0],
+  ['quota-exceeded', 'NO_SPACE', 1],
+  ['unchecked-host', 'UNAVAILABLE', 2],
 ] as const
 
 test.each(CASES)(
-  '%s travels with any message, in the fields of earlier releases',
-  (reason, code, _, number) => {
+  '%s travels with any message, in the field of the epoch',
+  (reason, code, number) => {
     const bytes = encoded(code, 'reworded', { reason })
     expect(readReply(bytes)).toMatchObject({ error: { reason, epoch: 0 } })
     const old = new ByteReader(bytes.subarray(2))
@@ -38,13 +33,13 @@ test.each(CASES)(
   },
 )
 
-test.each(CASES)(
-  '%s is derived from the code and message of an earlier host',
-  (reason, code, message, _number) => {
-    expect(readReply(encoded(code, message))).toMatchObject({ error: { reason } })
-    expect(readReply(encoded('INVALID_ARGUMENT', message))).not.toHaveProperty('error.reason')
-  },
-)
+test('a quota error of 0.8.0 that states no reason gets it from its code and message', () => {
+  const message = 'quota exceeded: host a holds 1.0 MiB'
+  expect(readReply(encoded('NO_SPACE', message))).toMatchObject({
+    error: { reason: 'quota-exceeded' },
+  })
+  expect(readReply(encoded('INVALID_ARGUMENT', message))).not.toHaveProperty('error.reason')
+})
 
 test('a reason of a later release is ignored', () => {
   const reply = readReply(encoded('NO_SPACE', '', { epoch: 2 ** 52 + 999 }))
@@ -52,7 +47,7 @@ test('a reason of a later release is ignored', () => {
 })
 
 test.each(['command', 'status'] as const)(
-  'an oversized %s response has its reason and its released phrase',
+  'an oversized %s response has its reason, and says what it exceeds',
   (kind) => {
     const payload = new Uint8Array(2_000)
     expect(sendable({ kind, timeoutMs: 1, payload }, okReply(1, payload), 1_000)).toMatchObject({

@@ -47,7 +47,8 @@ export function fileDecoder(head: Uint8Array, refuse: Refuse, encoding?: string)
     try {
       return decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {
-      throw refuse(`is not valid ${label}`)
+      if (bytes !== undefined) throw refuse(`is not valid ${label}`)
+      throw refuse(`ends in the middle of a character, so it is cut off, or is not valid ${label}`)
     }
   }
 }

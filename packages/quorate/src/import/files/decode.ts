@@ -23,7 +23,7 @@ export async function* decodeText(
   { name, bytes }: Pick<Source, 'name' | 'bytes'>,
   { encoding, hasEncodingFlag = false }: DecodeOptions,
 ): AsyncGenerator<string> {
-  const flag = ', or name its encoding with --encoding, such as windows-1252 or utf-16le'
+  const flag = ', or name its encoding with --encoding, such as windows-1252, shift_jis or utf-16le'
   const refuse: Refuse = (problem) =>
     new CommandEnd('usage', `${name} ${problem}: save it as UTF-8${hasEncodingFlag ? flag : ''}`)
   let decode: Decode | undefined

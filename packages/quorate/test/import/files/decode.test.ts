@@ -45,6 +45,11 @@ describe('decodeText', () => {
     })
   })
 
+  it('says that a file may be cut off if it ends within a character', async () => {
+    await expect(decoded(Buffer.from('id\nJosé').subarray(0, -1))).rejects.toThrow('cut off')
+    await expect(decoded(utf16.subarray(0, -1))).rejects.toThrow('cut off')
+  })
+
   it('reads what the user names', async () => {
     const bytes = Buffer.from('M\xfcller \x80', 'latin1')
     expect(await decoded(bytes, 'windows-1252')).toBe('Müller €')
