@@ -114,11 +114,12 @@ test('a closing host lets a short task finish', () =>
     await eventually(async () => expect(await other.key('k').seen()).toEqual([1]))
   }))
 
+// `fanOut` adds data before it frees any, so what runs at once must fit into the allowance beyond this small quota.
 test.each([
-  ['remove', 4_000],
-  ['fanOut', 700],
-])('a backlog that has filled the quota drains through "%s"', (done, length) =>
-  fixture()(async ({ fill, service, machine, eventually }) => {
+  ['remove', 4_000, {}],
+  ['fanOut', 700, { concurrencyByName: { mail: 8 } }],
+])('a backlog that has filled the quota drains through "%s"', (done, length, options) =>
+  fixture(options)(async ({ fill, service, machine, eventually }) => {
     await fill(length, done)
     expect(machine().tasks.size).toBeGreaterThan(200)
     service.isUp = true
