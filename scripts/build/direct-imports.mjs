@@ -85,6 +85,23 @@ export function directImports(parts) {
           pluginData: { contents: lines.join('\n'), resolveDir: dirname(index) },
         }
       })
+      // Only hosts need the parts of consensus cores, so all other importers share an index without them.
+      build.onResolve({ filter: /^@quorate\/core\/internal$/ }, ({ path, importer, kind }) => {
+        const index = parts[path]
+        if (index === undefined || kind !== 'import-statement') return undefined
+        const common = bindingsOf(index).filter(({ from }) => !from.startsWith('./algorithm/'))
+        const used = bindingsOf(importer).filter(({ from }) => from === path)
+        if (!used.every(({ name }) => common.some(({ alias }) => alias === name))) return undefined
+        const lines = common.map(
+          ({ name, alias, from }) => `export { ${name} as ${alias} } from '${from}'`,
+        )
+        return {
+          namespace: 'direct',
+          path,
+          sideEffects: false,
+          pluginData: { contents: lines.join('\n'), resolveDir: dirname(index) },
+        }
+      })
       build.onLoad({ filter: /^/, namespace: 'direct' }, ({ pluginData }) => pluginData)
     },
   }

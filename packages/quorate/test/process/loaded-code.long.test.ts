@@ -40,9 +40,9 @@ async function runWithUpgrade(body: string, flags: readonly string[] = []): Prom
 }
 
 it.each([
-  { args: 'dist/index.js', filesMax: 33, kilobytesMax: 340 },
+  { args: 'dist/index.js', filesMax: 38, kilobytesMax: 335 },
   { args: 'bin/quorate.mjs --help', filesMax: 22, kilobytesMax: 250 },
-  { args: 'bin/quorate.mjs help get', filesMax: 85, kilobytesMax: 1_380 },
+  { args: 'bin/quorate.mjs help get', filesMax: 90, kilobytesMax: 1_350 },
 ])('$args compiles at most $kilobytesMax kB', async ({ args, filesMax, kilobytesMax }) => {
   const report = `data:text/javascript,${encodeURIComponent(REPORT_SIZES)}`
   const { stderr } = await node(['--import', report, ...args.split(' ')])
