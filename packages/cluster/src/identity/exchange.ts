@@ -1,4 +1,4 @@
-// Exchanges host records with connected peers.
+// Exchanges host records with connected peers, so that each host learns which cluster and release the others have.
 import { isQuorateError } from '@quorate/core'
 import type { GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import { backoffMs, sleep } from '@quorate/core/internal'

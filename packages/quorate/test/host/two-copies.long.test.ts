@@ -34,7 +34,10 @@ let copy: {
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'quorate-copies-'))
   const outfile = join(directory, 'copy.cjs')
-  const contents = PACKAGES.map((name) => `export * from '@quorate/${name}'`).join('\n')
+  const contents = [
+    ...PACKAGES.map((name) => `export * from '@quorate/${name}'`),
+    "export { guardLeave } from '@quorate/runtime/internal'",
+  ].join('\n')
   const stdin = { contents, resolveDir: import.meta.dirname }
   await build({
     stdin,
