@@ -107,6 +107,7 @@ export {
 } from './options.ts'
 export type { SpellingHints, OptionNames } from './options.ts'
 export { randomSeed } from './random.ts'
+export { RemainingTime } from './remaining-time.ts'
 export { LARGE_REQUEST_BYTES, requestBudget } from './request-budget.ts'
 export type { RequestTurn, RequestBudget } from './request-budget.ts'
 export { responseBudget, responseBudgetError, chargeResponse } from './response-budget.ts'

@@ -1,5 +1,9 @@
-// Backpressure for large requests, over all protocols of a host (ADR 109). A running write takes several times its size,
+// Backpressure for large requests, over all protocols of a host. A running write takes several times its size,
 // so large requests take turns, and wait unread in their sockets. Every turn expires, so nothing can block the queue.
+//
+// A limit that refuses requests would fail correct programs on a small host, and a limit per connection does not bound a
+// host. The budget is not a hard limit: a request continues after its turn has expired, so many slow senders or slow
+// commits can exceed the budget.
 import type { Clock } from './clock.ts'
 import type { FairPool } from './fair-pool.ts'
 import { memoryLimits, spareBytes } from './memory-limits.ts'

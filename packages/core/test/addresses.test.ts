@@ -24,11 +24,11 @@ test('shownAddress hides the credentials of valid and mistyped addresses', () =>
   expect(Object.fromEntries(shown)).toEqual(expected)
 })
 
-test('an address in place of an ID is quoted without its password', () => {
+test('if an address is passed as an ID, the error message hides its password', () => {
   expect(() => checkId('ws://ada:secret@b', 'a peer')).toThrow('got "ws://***@b"')
 })
 
-test('wildcardWarning reports only wildcards', () => {
+test('wildcardWarning warns only about wildcard addresses', () => {
   const wildcards = ['0.0.0.0', '::', '::0', '[::]', 'ws://0.0.0.0:1/x', 'wss://u:p@[::]:1']
   const others = ['', '::1', '10.0.0.0', '0.0.0.0.example', 'ws://[::1]:1', 'ws://b/0.0.0.0']
   const warned = [...wildcards, ...others].filter((one) => wildcardWarning('advertise', one))

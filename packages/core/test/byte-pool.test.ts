@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { BytePool } from '../src/internal.ts'
 
-test('copies keep their content, and short ones share buffers', () => {
+test('BytePool packs short copies into shared buffers without changing their content', () => {
   const pool = new BytePool()
   const originals = Array.from({ length: 200 }, (_, at) => new Uint8Array(at).fill(at))
   const copies = originals.map((bytes) => pool.copy(bytes))

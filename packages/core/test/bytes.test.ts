@@ -1,5 +1,4 @@
-// Byte readers and writers: what is written is read back, and no input makes the reader do worse
-// than say MALFORMED.
+// ByteWriter and ByteReader: round trips, and MALFORMED errors for invalid input.
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -39,7 +38,7 @@ function write(writer: ByteWriter, item: Field): void {
 }
 
 describe('ByteWriter and ByteReader', () => {
-  it('read back what was written, and leave nothing over', () => {
+  it('read back what was written, with no bytes left over', () => {
     fc.assert(
       fc.property(fc.array(field, { maxLength: 40 }), (fields) => {
         const writer = new ByteWriter(1)
@@ -51,7 +50,7 @@ describe('ByteWriter and ByteReader', () => {
     )
   })
 
-  it('refuse every truncation', () => {
+  it('refuse input that is truncated at any byte', () => {
     const writer = new ByteWriter()
     writer.varint(300)
     writer.text('name')
@@ -73,9 +72,9 @@ describe('ByteWriter and ByteReader', () => {
   it.each([
     ['a varint that never ends', [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], 'varint'],
     ['a varint over 2^53 - 1', [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x1f], 'varint'],
-    ['a varint with a needless byte', [0x80, 0x00], 'varint'],
+    ['a varint with a redundant byte', [0x80, 0x00], 'varint'],
     ['an integer over 2^53 - 1', [0, 0, 0, 0, 0, 0, 0x20, 0], 'uint53'],
-    ['a length beyond the end', [0xff, 0xff, 0xff, 0x7f, 1], 'bytes'],
+    ['a length that exceeds the remaining input', [0xff, 0xff, 0xff, 0x7f, 1], 'bytes'],
     ['text that is not UTF-8', [2, 0xc3, 0x28], 'text'],
     ['text with an encoded surrogate', [3, 0xed, 0xa0, 0x80], 'text'],
   ] as const)('refuse %s', (_, bytes, kind) => {
@@ -83,15 +82,18 @@ describe('ByteWriter and ByteReader', () => {
     expect(() => reader[kind]()).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
 
-  it.each([1, 2, 3, 4, 5, 6, 7])('end varints of %i bytes at a power of 128', (length) => {
-    const values = [128 ** length - 1, 128 ** length]
-    const writer = new ByteWriter(0)
-    for (const value of values) writer.varint(value)
-    const ones = Array.from({ length: length - 1 }, () => 0xff)
-    expect([...writer.view()]).toEqual([...ones, 0x7f, ...ones.map(() => 0x80), 0x80, 1])
-    const reader = new ByteReader(writer.finish())
-    expect([reader.varint(), reader.varint(), reader.remaining]).toEqual([...values, 0])
-  })
+  it.each([1, 2, 3, 4, 5, 6, 7])(
+    'use one more byte as soon as a value is too large for a %i-byte varint',
+    (length) => {
+      const values = [128 ** length - 1, 128 ** length]
+      const writer = new ByteWriter(0)
+      for (const value of values) writer.varint(value)
+      const ones = Array.from({ length: length - 1 }, () => 0xff)
+      expect([...writer.view()]).toEqual([...ones, 0x7f, ...ones.map(() => 0x80), 0x80, 1])
+      const reader = new ByteReader(writer.finish())
+      expect([reader.varint(), reader.varint(), reader.remaining]).toEqual([...values, 0])
+    },
+  )
 
   it('accept the largest varint', () => {
     const writer = new ByteWriter()
@@ -100,14 +102,14 @@ describe('ByteWriter and ByteReader', () => {
     expect(new ByteReader(writer.finish()).varint()).toBe(Number.MAX_SAFE_INTEGER)
   })
 
-  it('refuse a count that cannot follow, before anything is allocated', () => {
+  it('refuse an item count that exceeds the remaining bytes', () => {
     const writer = new ByteWriter()
     writer.varint(2 ** 40)
     writer.raw(new Uint8Array(100))
     expect(() => new ByteReader(writer.finish()).count(1)).toThrow(/cannot follow/)
   })
 
-  it('never throw anything but MALFORMED on garbage', () => {
+  it('throw only MALFORMED for random input', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 40 }),
@@ -125,7 +127,7 @@ describe('ByteWriter and ByteReader', () => {
     )
   })
 
-  it('refuse to write what cannot be read back', () => {
+  it('refuse to write a number that is not an unsigned 53-bit integer', () => {
     const writer = new ByteWriter()
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) {
       expect(() => writer.varint(value)).toThrow('53-bit')
@@ -133,7 +135,7 @@ describe('ByteWriter and ByteReader', () => {
     }
   })
 
-  it('patch four bytes in place', () => {
+  it('overwrite four written bytes in place with setUint32', () => {
     const writer = new ByteWriter()
     writer.uint32(0)
     writer.text('after')
@@ -144,7 +146,7 @@ describe('ByteWriter and ByteReader', () => {
 })
 
 describe('byte strings', () => {
-  it('order like unsigned bytes, a prefix first', () => {
+  it('are ordered by unsigned bytes, with a prefix before a longer string', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
         expect(Math.sign(compareBytes(a, b))).toBe(Math.sign(Buffer.compare(a, b)))
@@ -153,7 +155,7 @@ describe('byte strings', () => {
     )
   })
 
-  it('turn into text and back, and a byte order mark is content', () => {
+  it('convert to and from UTF-8 text without loss, including a byte order mark', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 80 }), (text) => {
         expect(decodeUtf8(encodeUtf8(text))).toBe(text)
@@ -163,8 +165,8 @@ describe('byte strings', () => {
   })
 })
 
-describe('bytes of another realm', () => {
-  it('are bytes, and nothing else there is', () => {
+describe('isBytes', () => {
+  it('accepts only a Uint8Array, including a Uint8Array from another VM context', () => {
     const foreign = (code: string): unknown => runInNewContext(code)
     expect(foreign('new Uint8Array(2)')).not.toBeInstanceOf(Uint8Array)
     expect(isBytes(foreign('new Uint8Array(2)'))).toBe(true)

@@ -1,4 +1,4 @@
-// The memberships of a log, against a list of them that is too simple to be wrong.
+// The membership history of a log, compared with a plain list as a model.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { DurableState, Entry, LogIndex, Membership } from '@quorate/core'
@@ -29,8 +29,8 @@ function recovered(parts: Partial<DurableState>): DurableState {
   }
 }
 
-describe('the memberships of a log', () => {
-  test('are those that were appended and not cut off, compacted away or replaced', () => {
+describe('the memberships recorded in a log', () => {
+  test('match a model under random appends, truncations, compactions and restores', () => {
     const act = fc.oneof(
       fc.record({ do: fc.constant('append' as const), by: fc.integer({ min: 1, max: 3 }) }),
       fc.record({ do: fc.constant('truncate' as const), by: fc.nat(8) }),
@@ -77,7 +77,7 @@ describe('the memberships of a log', () => {
     )
   })
 
-  test('are recovered from the snapshot on, up to where the log ends', () => {
+  test('are recovered from the snapshot and the membership entries after the snapshot', () => {
     const membershipEntries = [1, 2, 4, 6].map(entryAt)
     const position = { index: 2, epoch: 1, membership: membersAt(2) }
     const snapshot = { ...position, id: 's', sizeBytes: 0, checksum: 0 }
@@ -98,7 +98,7 @@ describe('the memberships of a log', () => {
     })
   })
 
-  test('stay unknown before the snapshot, also if the log is compacted to there', () => {
+  test('still start at the snapshot index after a compaction to an earlier index', () => {
     const position = { index: 4, epoch: 1, membership: membersAt(4) }
     const snapshot = { ...position, id: 's', sizeBytes: 0, checksum: 0 }
     const history = configHistory(recovered({ snapshot, lastIndex: 6 }), membersAt(0), 6)
@@ -106,13 +106,13 @@ describe('the memberships of a log', () => {
     expect(history.firstIndex).toBe(4)
   })
 
-  test('follow each other', () => {
+  test('refuse a new membership whose index does not increase', () => {
     const history = configHistory(recovered({}), membersAt(0), 0)
     history.append(entryAt(3))
     expect(() => history.append(entryAt(3))).toThrow(AssertionError)
   })
 
-  test('are copied: what becomes of the copy leaves the original as it is', () => {
+  test('can be cloned into a copy that changes independently', () => {
     const history = configHistory(recovered({ membershipEntries: [entryAt(1)] }), membersAt(0), 1)
     const copy = history.clone()
     copy.append(entryAt(2))
@@ -122,7 +122,7 @@ describe('the memberships of a log', () => {
   })
 })
 
-test('a witness is known from its first membership, and gets no commands since its latest', () => {
+test('the membership history reports when a member first and most recently became a witness', () => {
   const history = configHistory(recovered({}), membersAt(0), 0)
   const found = [['w'], ['w'], [], ['w']].map((witnesses, at) => {
     const payload = membershipPayload(membershipOf({ voters: ['a', 'w'], witnesses }))

@@ -27,7 +27,7 @@ import {
 import { assertNever, closeAll, createEmitter, isDurableStateMachine } from '@quorate/core/internal'
 
 describe('QuorateError', () => {
-  it('carries a code, a cause and whether a retry can help', () => {
+  it('carries a code, a cause and a retryable flag', () => {
     const cause = new Error('disk')
     const error = new QuorateError('NOT_LEADER', 'not here', { cause, details: { leader: 'b' } })
     expect(error).toMatchObject({
@@ -41,7 +41,7 @@ describe('QuorateError', () => {
     expect(new QuorateError('LIMIT_EXCEEDED', 'full', { retryable: true }).retryable).toBe(true)
   })
 
-  it('is recognised by its brand, not by its class', () => {
+  it('is recognised by a marker symbol, not by its class', () => {
     const error = new QuorateError('CLOSED', 'closed')
     expect(isQuorateError(error)).toBe(true)
     expect(isQuorateError(error, 'CLOSED')).toBe(true)
@@ -55,7 +55,7 @@ describe('QuorateError', () => {
     for (const value of [undefined, null, 'CLOSED', 5]) expect(isQuorateError(value)).toBe(false)
   })
 
-  it("of an abort keeps the signal's reason", () => {
+  it('created by abortError has the abort reason as its cause', () => {
     const signal = AbortSignal.abort('enough')
     expect(abortError(signal, 'the read')).toMatchObject({
       code: 'ABORTED',
@@ -66,7 +66,7 @@ describe('QuorateError', () => {
 })
 
 describe('assertions', () => {
-  it('throw what no caller should catch', () => {
+  it('throw an AssertionError, which is not a QuorateError', () => {
     expect(() => assert(false, () => 'why')).toThrow(AssertionError)
     expect(() => defined(undefined, 'nothing there')).toThrow('nothing there')
     expect(defined(0, 'zero is something')).toBe(0)
@@ -75,27 +75,39 @@ describe('assertions', () => {
   })
 })
 
-describe('ids', () => {
-  it.each(['a', 'A-1_b', 'x'.repeat(64), '__proto__', 'constructor'])('accept %s', (id) =>
-    expect(checkId(id, 'an id')).toBe(id),
-  )
-  it.each(['', 'x'.repeat(65), 'a/b', '..', 'a b', 'ä', 'a\n', 'a\0', 'a.b', 'a:b'])(
-    'refuse %j',
-    (id) => {
-      expect(isId(id)).toBe(false)
-      expect(() => checkId(id, 'an id')).toThrow(
-        expect.objectContaining({ code: 'INVALID_ARGUMENT' }),
-      )
-    },
-  )
-  it('refuse what is not text', () => {
+describe('the id checks', () => {
+  it.each([
+    ['an id of one character', 'a'],
+    ['an id with letters, a digit, a hyphen and an underscore', 'A-1_b'],
+    ['an id of 64 characters', 'x'.repeat(64)],
+    ['"__proto__" as an id', '__proto__'],
+    ['"constructor" as an id', 'constructor'],
+  ])('accept %s', (_, id) => expect(checkId(id, 'an id')).toBe(id))
+  it.each([
+    ['an empty id', ''],
+    ['an id of 65 characters', 'x'.repeat(65)],
+    ['an id with a slash', 'a/b'],
+    ['".." as an id', '..'],
+    ['an id with a space', 'a b'],
+    ['an id with a non-ASCII letter', 'ä'],
+    ['an id with a trailing newline', 'a\n'],
+    ['an id with a NUL character', 'a\0'],
+    ['an id with a dot', 'a.b'],
+    ['an id with a colon', 'a:b'],
+  ])('refuse %s', (_, id) => {
+    expect(isId(id)).toBe(false)
+    expect(() => checkId(id, 'an id')).toThrow(
+      expect.objectContaining({ code: 'INVALID_ARGUMENT' }),
+    )
+  })
+  it('refuse a value that is not a string', () => {
     for (const value of [undefined, null, 5, {}, ['a']])
       expect(() => checkId(value, 'an id')).toThrow(/an id must be/)
   })
 })
 
-describe('limits', () => {
-  it('replace some and keep the rest', () => {
+describe('resolveLimits', () => {
+  it('overrides the given limits and keeps the defaults of the others', () => {
     expect(resolveLimits({ commandBytesMax: 10 })).toEqual({
       ...defaultLimits,
       commandBytesMax: 10,
@@ -103,16 +115,16 @@ describe('limits', () => {
     const absent = { commandBytesMax: undefined } as unknown as Partial<Limits>
     expect(resolveLimits(absent)).toEqual(defaultLimits)
   })
-  it('let no command in that a log could not store', () => {
+  it('lowers commandBytesMax to the largest command that a log can store', () => {
     const limits = resolveLimits({ commandBytesMax: 2 ** 28, frameBytesMax: 2 ** 29 })
     expect(limits.commandBytesMax).toBe(2 ** 26 - 4096)
   })
   it.each([
-    ['an unknown one', { commandByteMax: 5 }],
-    ['zero', { commandBytesMax: 0 }],
-    ['a fraction', { pendingCallsMax: 1.5 }],
-    ['a command that no frame could carry', { commandBytesMax: 2 ** 24 }],
-  ])('refuse %s', (_, overrides) => {
+    ['an unknown limit name', { commandByteMax: 5 }],
+    ['a limit of zero', { commandBytesMax: 0 }],
+    ['a fractional limit', { pendingCallsMax: 1.5 }],
+    ['a commandBytesMax that does not fit into a frame', { commandBytesMax: 2 ** 24 }],
+  ])('refuses %s', (_, overrides) => {
     expect(() => resolveLimits(overrides as Partial<Limits>)).toThrow(
       expect.objectContaining({ code: 'INVALID_OPTIONS' }),
     )
@@ -126,7 +138,7 @@ describe('closeAll', () => {
       if (error) throw error
     },
   })
-  it('closes the last first, each even where another fails', async () => {
+  it('closes resources in reverse order, and continues after a failure', async () => {
     const order: string[] = []
     const failure = new Error('b')
     await expect(
@@ -134,7 +146,7 @@ describe('closeAll', () => {
     ).rejects.toBe(failure)
     expect(order).toEqual(['c', 'b', 'a'])
   })
-  it('gathers several failures', async () => {
+  it('reports several failures in one error', async () => {
     const order: string[] = []
     await expect(
       closeAll([closer('a', order, new Error('1')), closer('b', order, new Error('2'))]),
@@ -145,7 +157,7 @@ describe('closeAll', () => {
 })
 
 describe('createEmitter', () => {
-  it('tells listeners in order, survives one that throws, and removes by subscription', () => {
+  it('still calls the remaining listeners after a listener throws', () => {
     const errors: unknown[] = []
     const logger: Logger = { ...silentLogger, error: (fields) => void errors.push(fields['error']) }
     const emitter = createEmitter<{ tick: number }>(logger)
@@ -175,17 +187,17 @@ describe('codecs of entries and snapshots', () => {
     kind: 'membership',
     payload: Uint8Array.of(1, 2, 3),
   }
-  it('hold entries of every kind', () => {
+  it('round-trip entries of every kind, and refuse an unknown kind', () => {
     for (const kind of ['command', 'noop', 'membership'] as const) {
       expect(decode(entryCodec, encode(entryCodec, { ...entry, kind }))).toEqual({ ...entry, kind })
     }
     expect(() => entryKindOf(3)).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
-  it('refuse bytes after the value', () => {
+  it('refuse trailing bytes after the value', () => {
     const bytes = Uint8Array.of(...encode(entryCodec, entry), 0)
     expect(() => decode(entryCodec, bytes)).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
-  it("hold a snapshot's description", () => {
+  it('round-trip the metadata of a snapshot', () => {
     const meta = {
       id: snapshotId(9, 2, 300, 0xffffffff),
       index: 9,
@@ -200,14 +212,14 @@ describe('codecs of entries and snapshots', () => {
 })
 
 describe('noEffects', () => {
-  it('cannot be changed by its receiver', () => {
+  it('is frozen, so that no caller can modify it', () => {
     expect(Object.isFrozen(noEffects)).toBe(true)
     expect(() => (noEffects.send as unknown[]).push(1)).toThrow(TypeError)
   })
 })
 
 describe('systemClock', () => {
-  it('runs timers, cancels them, and defers without time passing', async () => {
+  it('runs deferred callbacks and timers in time order, except for cancelled timers', async () => {
     vi.useFakeTimers({
       toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'performance', 'Date'],
     })
@@ -229,7 +241,7 @@ describe('systemClock', () => {
     }
   })
 
-  it('goes on where other timers are put in place after it was made', async () => {
+  it('keeps using the real timers if fake timers are installed later', async () => {
     const clock = systemClock()
     vi.useFakeTimers()
     try {
@@ -242,7 +254,7 @@ describe('systemClock', () => {
     }
   })
 
-  it('waits as long as it is told to, also for longer than the platform can', async () => {
+  it('supports delays beyond the 25-day limit of setTimeout', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     try {
       const ran: string[] = []
@@ -276,27 +288,27 @@ it.each<[boolean, ErrorCode[]]>([
   [false, ['SESSION_EXPIRED', 'STATE_MACHINE_FAILED', 'STORAGE_ALGORITHM_MISMATCH']],
   [false, ['STORAGE_CORRUPT', 'STORAGE_FAILED', 'STORAGE_LOCKED', 'STORAGE_VERSION_MISMATCH']],
   [false, ['TIMEOUT', 'UNAUTHORIZED', 'WIRE_VERSION_MISMATCH']],
-])('retryable is %s for %j unless it is given', (retryable, codes) => {
+])('QuorateError.retryable defaults to %s for the codes %j', (retryable, codes) => {
   for (const code of codes) {
     expect(new QuorateError(code, '').retryable).toBe(retryable)
     expect(new QuorateError(code, '', { retryable: !retryable }).retryable).toBe(!retryable)
   }
 })
 
-it('an error has empty details and no cause by default, and its fields do not make one', () => {
+it('a plain Error with the fields of a QuorateError is not recognised as a QuorateError', () => {
   const error = new QuorateError('CLOSED', 'closed')
   expect([error.details, 'cause' in error]).toEqual([{}, false])
   expect(isQuorateError(Object.assign(new Error('closed'), error))).toBe(false)
 })
 
-it('ids are ordered by their bytes, and a long one is not repeated in an error', () => {
+it('compareIds orders ids by their bytes', () => {
   const sorted = ['-', '10', '9', 'B', '_', 'a']
   expect(sorted.toReversed().sort(compareIds)).toEqual(sorted)
   expect(compareIds('a', 'a')).toBe(0)
   expect(() => checkId('x'.repeat(9_999), 'an id')).toThrow(/got "x{80}"$/)
 })
 
-it('the limits have their documented defaults, and cannot be changed', () => {
+it('resolveLimits returns the documented defaults as a frozen object', () => {
   const [KiB, MiB] = [2 ** 10, 2 ** 20]
   expect(resolveLimits()).toEqual({
     commandBytesMax: MiB,
@@ -318,28 +330,31 @@ it('the limits have their documented defaults, and cannot be changed', () => {
 
 const invalidOptions = expect.objectContaining({ code: 'INVALID_OPTIONS' }) as Error
 
-it.each(['commandBytesMax', 'messageBytesMax'])('a frame has 4,096 bytes more than %s', (name) => {
-  const limits = { commandBytesMax: 1, messageBytesMax: 1, [name]: 1_000 }
-  expect(resolveLimits({ ...limits, frameBytesMax: 5_096 })).toMatchObject(limits)
-  expect(() => resolveLimits({ ...limits, frameBytesMax: 5_095 })).toThrow(invalidOptions)
-})
+it.each(['commandBytesMax', 'messageBytesMax'])(
+  'resolveLimits refuses a frameBytesMax that is not at least 4,096 bytes larger than %s',
+  (name) => {
+    const limits = { commandBytesMax: 1, messageBytesMax: 1, [name]: 1_000 }
+    expect(resolveLimits({ ...limits, frameBytesMax: 5_096 })).toMatchObject(limits)
+    expect(() => resolveLimits({ ...limits, frameBytesMax: 5_095 })).toThrow(invalidOptions)
+  },
+)
 
-it('a frame need not hold more of a command than a log does', () => {
+it('an oversized commandBytesMax is lowered before it is checked against frameBytesMax', () => {
   const limits = resolveLimits({ commandBytesMax: 2 ** 30, frameBytesMax: 2 ** 26 })
   expect(limits.commandBytesMax).toBe(67_104_768)
 })
 
-it.each<object>([
-  { toString: 1 },
-  { membersMax: -1 },
-  { membersMax: '3' },
-  { membersMax: null },
-  { membersMax: Number.POSITIVE_INFINITY },
-])('%o is no limit', (limits) => {
+it.each<[string, object]>([
+  ['"toString" as the name of a limit', { toString: 1 }],
+  ['a negative limit', { membersMax: -1 }],
+  ['a limit that is a string', { membersMax: '3' }],
+  ['a limit that is null', { membersMax: null }],
+  ['an infinite limit', { membersMax: Number.POSITIVE_INFINITY }],
+])('resolveLimits refuses %s', (_, limits) => {
   expect(() => resolveLimits(limits)).toThrow(invalidOptions)
 })
 
-it('closeAll passes its signal on, and waits for each before it closes the next', async () => {
+it('closeAll closes resources sequentially and passes the abort signal to each resource', async () => {
   const { signal } = new AbortController()
   const steps: unknown[] = []
   const resource = {
@@ -354,7 +369,7 @@ it('closeAll passes its signal on, and waits for each before it closes the next'
   expect(steps).toEqual([true, 'closed', true, 'closed'])
 })
 
-it('an emitter keeps names apart, calls in order, and skips a listener removed meanwhile', () => {
+it('an emitter skips a listener that is removed while the event is being emitted', () => {
   const emitter = createEmitter<{ one: number; two: number }>(silentLogger)
   const seen: string[] = []
   emitter.on('one', () => void seen.push('first'))
@@ -367,13 +382,13 @@ it('an emitter keeps names apart, calls in order, and skips a listener removed m
   expect(seen).toEqual(['first', 'last'])
 })
 
-it('a state machine is durable only if it declares that', () => {
+it('a state machine counts as durable only if it declares on-demand snapshots', () => {
   const parts: object[] = [{}, { appliedIndex: 3, flush() {} }, { snapshots: 'on-demand' }]
   const durable = parts.map((part) => isDurableStateMachine(part as StateMachine))
   expect(durable).toEqual([false, false, true])
 })
 
-it('the monotonic time of the system does not follow its wall clock', () => {
+it('systemClock().now() does not change when the wall clock is set', () => {
   vi.useFakeTimers({ toFake: ['performance', 'Date'] })
   try {
     const clock = systemClock()
@@ -385,7 +400,7 @@ it('the monotonic time of the system does not follow its wall clock', () => {
   }
 })
 
-it('the system defers past pending promises, and without setImmediate to the end of the job', async () => {
+it('systemClock().defer falls back to a microtask only if setImmediate is missing', async () => {
   const ran: string[] = []
   const deferred = new Promise<void>((resolve) => systemClock().defer(resolve))
   vi.stubGlobal('setImmediate', undefined)

@@ -14,14 +14,16 @@ function byDefinition(bytes: Uint8Array): number {
 
 describe('crc32c', () => {
   it.each([
-    ['the check string', encodeUtf8('123456789'), 0xe3069283],
+    ['the standard input "123456789"', encodeUtf8('123456789'), 0xe3069283],
     ['32 zero bytes (RFC 3720)', new Uint8Array(32), 0x8a9136aa],
     ['32 bytes of ones (RFC 3720)', new Uint8Array(32).fill(0xff), 0x62a8ab43],
-    ['0 to 31 (RFC 3720)', Uint8Array.from({ length: 32 }, (_, at) => at), 0x46dd794e],
-    ['nothing', new Uint8Array(0), 0],
-  ])('of %s', (_, bytes, expected) => expect(crc32c(bytes)).toBe(expected))
+    ['the bytes 0 to 31 (RFC 3720)', Uint8Array.from({ length: 32 }, (_, at) => at), 0x46dd794e],
+    ['empty input', new Uint8Array(0), 0],
+  ])('matches the known checksum of %s', (_, bytes, expected) =>
+    expect(crc32c(bytes)).toBe(expected),
+  )
 
-  it('equals the definition at every length and offset', () => {
+  it('equals the bitwise definition at every length and offset', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), fc.nat(10), (bytes, from) => {
         const start = Math.min(from, bytes.length)
@@ -30,7 +32,7 @@ describe('crc32c', () => {
     )
   })
 
-  it('goes on from the checksum of what came before', () => {
+  it('can continue from the checksum of the preceding bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.uint8Array({ maxLength: 50 }), (a, b) => {
         expect(crc32c(b, crc32c(a))).toBe(crc32c(Uint8Array.of(...a, ...b)))

@@ -1,5 +1,4 @@
-// Entries to be applied: committed and durable ones only, in order, once each, and no more at a time than
-// the limit, wherever they are read from.
+// The delivery of committed entries to the state machine, from memory and from disk.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry, EntriesRequest } from '@quorate/core'
@@ -67,8 +66,8 @@ class Replica implements Applying {
   }
 }
 
-describe('what is handed out to be applied', () => {
-  test('is what is committed and durable: in order, once, within the limit', () => {
+describe('the delivery of entries to the state machine', () => {
+  test('passes committed, durable entries exactly once and in order', () => {
     const act = fc.oneof(
       fc.record({ do: fc.constant('append' as const), by: fc.nat(4), size: fc.nat(90) }),
       fc.record({
@@ -109,7 +108,7 @@ describe('what is handed out to be applied', () => {
     )
   })
 
-  test('is everything in the end', () => {
+  test('eventually includes every committed entry', () => {
     const replica = new Replica()
     replica.append(Array.from({ length: 40 }, (_, at) => at))
     replica.persist(1)
@@ -122,7 +121,7 @@ describe('what is handed out to be applied', () => {
     expect(replica.given).toEqual(replica.stored)
   })
 
-  test('is nothing of what was read back after a snapshot took its place', () => {
+  test('skips entries if a snapshot replaced them while they were being read from disk', () => {
     const replica = new Replica()
     replica.append([60, 60, 60, 60, 60, 60])
     replica.persist(1)
@@ -138,7 +137,7 @@ describe('what is handed out to be applied', () => {
     expect([replica.applyReading, replica.out.applies]).toEqual([0, false])
   })
 
-  test('is what can be reported as applied', () => {
+  test('throws if an entry is reported as applied before it was delivered', () => {
     const replica = new Replica()
     replica.append([1])
     replica.persist(1)
@@ -150,7 +149,7 @@ describe('what is handed out to be applied', () => {
   })
 })
 
-test('an entry above the limit is delivered alone', () => {
+test('an entry larger than applyBytesMax is delivered alone', () => {
   const replica = new Replica()
   replica.append([LIMIT + 1, 1])
   replica.persist(1)
@@ -163,7 +162,7 @@ test('an entry above the limit is delivered alone', () => {
   expect(delivered()).toEqual([2])
 })
 
-test('old entries are read up to the commit index, for the room that is left', () => {
+test('a disk read of committed entries is limited to the unused part of applyBytesMax', () => {
   const replica = new Replica()
   replica.append([30, 90, 90, 90, 90, 90, 90])
   replica.persist(1)

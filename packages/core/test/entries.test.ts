@@ -1,5 +1,4 @@
-// Entries as they travel: what is written is read, nothing else is, and what is kept of a frame is no
-// more than the entries.
+// The encoding of log entries in messages, and the memory that decoded entries retain.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '@quorate/core'
@@ -41,8 +40,8 @@ function written(entries: readonly Entry[], epoch: number, before = 0, after = 0
   return writer.finish()
 }
 
-describe('entries under way', () => {
-  test('are read as they were written, wherever in a frame they stand', () => {
+describe('entries in a message', () => {
+  test('are decoded unchanged, at any position in a frame', () => {
     fc.assert(
       fc.property(logs, fc.nat(200), fc.nat(200), (log, before, after) => {
         const { prevIndex, epoch, last, entries } = log
@@ -54,7 +53,7 @@ describe('entries under way', () => {
     )
   })
 
-  test('hold no more memory than twice their own, whatever came in the same frame', () => {
+  test('retain at most twice their own size in memory, whatever else was in the frame', () => {
     fc.assert(
       fc.property(logs, fc.nat(5_000), ({ prevIndex, epoch, last, entries }, before) => {
         const reader = new ByteReader(written(entries, epoch, before))
@@ -67,7 +66,7 @@ describe('entries under way', () => {
     )
   })
 
-  test('are refused where no log has them', () => {
+  test('are refused if they are truncated or have an impossible index, epoch or kind', () => {
     const entry: Entry = { index: 1, epoch: 5, kind: 'command', payload: Uint8Array.of(1) }
     const of = (input: Uint8Array, prevIndex = 0, epochMax = 9): string => {
       try {

@@ -1,4 +1,4 @@
-// The rule by which users share a pool, and the response budget that is built on it.
+// A pool that users share fairly, and the memory budget for responses that is built on it.
 import { expect, test } from 'vitest'
 import { noMetrics, systemClock } from '../src/index.ts'
 import { fairPool, responseBudget } from '../src/internal.ts'
@@ -18,14 +18,14 @@ function poolOf(capacity: number, options?: FairPoolOptions) {
   return { time, pool, evicted, open }
 }
 
-test('one user may fill a pool, and gives way until the shares are equal', () => {
+test('a full pool evicts allocations from the user who holds the most, until the shares are fair', () => {
   const { open, evicted, pool } = poolOf(4)
   const names = ['a1', 'a2', 'a3', 'a4', 'a5', 'b1', 'b2', 'b3', 'a6', 'c1']
   expect(names.filter((name) => !open(name).request(1))).toEqual(['a5', 'b3', 'a6'])
   expect([evicted, pool.used]).toEqual([['a1', 'a2', 'a3'], 4])
 })
 
-test('an overflow evicts the slowest share of the largest user, which then stays empty', () => {
+test('a pool over its capacity evicts a stalled allocation rather than a larger, active one of the same user', () => {
   const { open, evicted, pool, time } = poolOf(100)
   open('b', 30)
   const [reading, stalled] = [open('a1', 45), open('a2', 20)]
@@ -36,7 +36,7 @@ test('an overflow evicts the slowest share of the largest user, which then stays
   expect([evicted, stalled.request(1), pool.used]).toEqual([['a2'], false, 81])
 })
 
-test('a share gives way to its own user only once it has stalled', () => {
+test('a request to a full pool evicts another allocation of the same user only if that allocation has stalled', () => {
   const { open, evicted, time } = poolOf(10, { stalledAfterMs: 1_000 })
   const [asking] = [open('a1', 6), open('a2', 4)]
   time.ms = 999
@@ -46,7 +46,7 @@ test('a share gives way to its own user only once it has stalled', () => {
   expect([asking.request(1), evicted]).toEqual([true, ['a2']])
 })
 
-test('work that cannot be evicted admits other users within twice the capacity', () => {
+test('if a full pool cannot evict anything, it grows to at most twice its capacity to admit new users', () => {
   const { pool } = poolOf(16)
   const amounts = ['a', 'b', 'c', 'd'].map((user) => {
     const share = pool.open(user)
@@ -56,7 +56,7 @@ test('work that cannot be evicted admits other users within twice the capacity',
   expect(amounts).toEqual([16, 8, 4, 2])
 })
 
-test('a host has one response budget, which reports its limit, use and overflows', () => {
+test('the response memory budget of a host reports its limit, usage and overflows as metrics', () => {
   const values: Record<string, number> = {}
   const metrics = {
     ...noMetrics,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { FairQueue } from '../src/internal.ts'
 
-test('users take turns, and a failed job frees its slot', async () => {
+test('FairQueue runs the jobs of different users in turn, even if jobs fail', async () => {
   const queue = new FairQueue(1)
   const order: string[] = []
   const jobs = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'].map((name) =>

@@ -22,7 +22,7 @@ const hex = (text: string): Uint8Array =>
 
 const malformed = expect.objectContaining({ code: 'MALFORMED' }) as Error
 
-describe('fields', () => {
+describe('byte format:', () => {
   test.each([
     ['uint32', 0x81020304, '04030281'],
     ['uint53', 2 ** 32 + 2, '02000000 01000000'],
@@ -31,14 +31,14 @@ describe('fields', () => {
     ['varint', 127, '7f'],
     ['varint', 128, '8001'],
     ['varint', 2 ** 35, '808080808001'],
-  ] as const)('a %s of %d is %s', (kind, value, bytes) => {
+  ] as const)('the %s value %d is encoded as the hex bytes %s', (kind, value, bytes) => {
     const writer = new ByteWriter()
     writer[kind](value)
     expect(writer.finish()).toEqual(hex(bytes))
     expect(new ByteReader(hex(bytes))[kind]()).toBe(value)
   })
 
-  test('text is UTF-8 after its length in bytes, however short', () => {
+  test('a string of any length is encoded as its byte length followed by UTF-8', () => {
     for (const length of [0, 30, 31, 32, 63, 64, 65, 127, 128, 300]) {
       for (const last of ['', '\x7f', '\x80', '\xff', '€', '😀']) {
         const text = 'x'.repeat(length) + last
@@ -54,16 +54,16 @@ describe('fields', () => {
     expect(() => decodeUtf8(hex('80'))).toThrow(malformed)
   })
 
-  test('a count is taken only if that many of the smallest items can follow', () => {
+  test('an item count is accepted only if the remaining bytes can hold that many items', () => {
     expect(new ByteReader(hex('02 000000 000000')).count(3)).toBe(2)
     expect(() => new ByteReader(hex('02 000000 0000')).count(3)).toThrow(malformed)
   })
 
-  test('2^53 is no varint', () => {
+  test('a varint of 2^53 is refused', () => {
     expect(() => new ByteReader(hex('8080808080808010')).varint()).toThrow(malformed)
   })
 
-  test('a finished writer is copied, a view is not, and a reset one starts empty', () => {
+  test('a writer returns a copy from finish(), but its shared buffer from view()', () => {
     const writer = new ByteWriter(4)
     writer.uint32(1)
     const [copy, view] = [writer.finish(), writer.view()]
@@ -72,7 +72,7 @@ describe('fields', () => {
     expect([copy, view, writer.view()]).toEqual([hex('01000000'), hex('09000000'), hex('09')])
   })
 
-  test('a reader stays within its part of a buffer, and returns views', () => {
+  test('a reader never reads beyond its slice of a larger buffer', () => {
     const buffer = hex('ee 020708 09 ee')
     const reader = new ByteReader(buffer.subarray(1, 5))
     const bytes = reader.bytes()
@@ -81,7 +81,7 @@ describe('fields', () => {
     expect(() => reader.raw(2)).toThrow(malformed)
   })
 
-  test('a checksum covers its range only', () => {
+  test('a checksum covers only the given range', () => {
     const bytes = Uint8Array.from({ length: 30 }, (_, at) => at * 7)
     for (let end = 3; end <= bytes.length; end++) {
       expect(crc32c(bytes, 5, 3, end)).toBe(crc32c(bytes.slice(3, end), 5))
@@ -89,7 +89,7 @@ describe('fields', () => {
   })
 })
 
-describe('records', () => {
+describe('stored format:', () => {
   const membership: Membership = {
     version: 7,
     voters: ['a', 'b'],
@@ -104,28 +104,28 @@ describe('records', () => {
     ['command', '00'],
     ['noop', '01'],
     ['membership', '02'],
-  ] as const)('an entry of the kind %s', (kind, byte) => {
+  ] as const)('a %s entry is encoded as the expected bytes', (kind, byte) => {
     const entry = { index: 3, epoch: 4, kind, payload: hex('aabb') }
     expect(encode(entryCodec, entry)).toEqual(hex(`03 04 ${byte} 02aabb`))
     expect(entryBytes(entry)).toBe(2)
   })
 
-  test('a membership', () => {
+  test('a membership is encoded as the expected bytes', () => {
     expect(encode(membershipCodec, membership)).toEqual(hex(members))
   })
 
   test.each([
-    ['out of order', '02 0162 0161'],
-    ['twice', '02 0161 0161'],
-    ['of another alphabet', '01 012f'],
-  ])('a membership with ids %s in any list is refused', (_name, list) => {
+    ['unsorted ids', '02 0162 0161'],
+    ['duplicate ids', '02 0161 0161'],
+    ['an id with an invalid character', '01 012f'],
+  ])('a membership is refused if any of its lists has %s', (_name, list) => {
     for (let before = 0; before < 5; before++) {
       const bytes = hex(`01 ${'00'.repeat(before)} ${list} ${'00'.repeat(4 - before)}`)
       expect(() => decode(membershipCodec, bytes)).toThrow(malformed)
     }
   })
 
-  test('a snapshot and its id', () => {
+  test('snapshot metadata is encoded as the expected bytes', () => {
     const meta = { id: 's', index: 3, epoch: 4, sizeBytes: 5, checksum: 6, membership }
     expect(encode(snapshotMetaCodec, meta)).toEqual(hex(`0173 03 04 05 06000000 ${members}`))
     expect(snapshotId(10, 11, 300, 0xfffffffe)).toBe('a-b-12c-fffffffe')

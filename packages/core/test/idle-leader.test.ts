@@ -1,5 +1,4 @@
-// What leaders of all algorithms do when time has passed: they begin rounds of heartbeats, keep or lose a
-// lease, excuse the silence of peers after a pause, and stop heartbeats in an idle group.
+// Leader logic that all algorithms share: heartbeat rounds, leases, process pauses and hibernation.
 import { describe, expect, test } from 'vitest'
 import type { Heartbeating, Hibernating, Stalling, Transfer } from '../src/internal.ts'
 import { outbox } from '../src/algorithm/index.ts'
@@ -55,7 +54,7 @@ class Leader implements Heartbeating, Stalling, Hibernating {
   }
 }
 
-test('a round that a quorum has answered confirms those before it, and renews the lease', () => {
+test('a heartbeat round that a quorum has answered confirms all earlier rounds', () => {
   const r = new Leader()
   startHeartbeats(r)
   for (const now of [1_003, 1_005, 1_013]) {
@@ -73,7 +72,7 @@ test('a round that a quorum has answered confirms those before it, and renews th
 })
 
 describe('a lease', () => {
-  test('lasts for an election timeout of the fastest clock, from when its round was sent', () => {
+  test('lasts for one election timeout, minus clock drift, from the time the heartbeat was sent', () => {
     const r = new Leader()
     renewLease(r, 1, 990)
     expect(r.leaseUntil).toBe(1_080)
@@ -84,7 +83,7 @@ describe('a lease', () => {
     expect(leaseHolds(r)).toBe(false)
   })
 
-  test('that was surrendered is renewed by later rounds only', () => {
+  test('can be renewed only by heartbeat rounds that start after the last call of surrenderLease', () => {
     const r = new Leader()
     renewLease(r, 1, 990)
     surrenderLease(r)
@@ -94,7 +93,7 @@ describe('a lease', () => {
     expect(leaseHolds(r)).toBe(true)
   })
 
-  test('that was renounced is not renewed, nor after it is surrendered as well', () => {
+  test('is never renewed after renounceLease, even if surrenderLease is called afterwards', () => {
     const r = new Leader()
     renounceLease(r)
     surrenderLease(r)
@@ -103,8 +102,8 @@ describe('a lease', () => {
   })
 })
 
-describe('a tick that is much too late', () => {
-  test('ends a lease, and excuses each peer until the next one', () => {
+describe('after a process pause:', () => {
+  test('a leader gives a silent peer more time to respond, but only once', () => {
     const r = new Leader()
     renewLease(r, 1, 1_000)
     r.now = 1_010
@@ -120,7 +119,7 @@ describe('a tick that is much too late', () => {
     expect(r.peers.map(({ heardAt }) => heardAt)).toEqual([8_950, 4_950])
   })
 
-  test('postpones the election timer of others, once in a row', () => {
+  test('a follower postpones its election, but not twice in a row', () => {
     const r = new Leader()
     r.role = 'follower'
     const late = (ms: number): boolean => {
@@ -138,7 +137,7 @@ describe('a tick that is much too late', () => {
 })
 
 describe('a group hibernates', () => {
-  test('only where it is idle and every member has the whole log', () => {
+  test('only if it is idle and every member has the whole log', () => {
     expect(isIdle(new Leader(), 7)).toBe(true)
     expect(isIdle(new Leader(), 6)).toBe(false)
     const changes: readonly Partial<Leader>[] = [
@@ -151,7 +150,7 @@ describe('a group hibernates', () => {
     for (const change of changes) expect(isIdle(Object.assign(new Leader(), change), 7)).toBe(false)
   })
 
-  test('once every member has confirmed it, and until there is work', () => {
+  test('only after every member has agreed to hibernate', () => {
     const r = new Leader()
     expect(hibernate(r)).toBe(false)
     for (const p of r.peers) p.hibernating = true
@@ -164,20 +163,20 @@ describe('a group hibernates', () => {
   })
 })
 
-test('a group with a read, a transfer or a change is not idle', () => {
+test('a group with a pending read, leadership transfer or membership change is not idle', () => {
   for (const work of [{ reads: { size: 1 } }, { transfer: {} }, { change: {} }]) {
     expect(isIdle(Object.assign(new Leader(), work), 7)).toBe(false)
   }
 })
 
-test('a lease holds only at a leader without a transfer', () => {
+test('a lease is valid only at a leader that is not transferring leadership', () => {
   const holds = [{}, { role: 'follower' }, { transfer: {} }].map((fields) =>
     leaseHolds(Object.assign(new Leader(), { leaseUntil: 2_000 }, fields)),
   )
   expect(holds).toEqual([true, false, false])
 })
 
-test('a new leader has a lease from its own rounds only, though it renounced the last one', () => {
+test('a re-elected leader gets a new lease even if it renounced its previous lease', () => {
   const r = new Leader()
   beginRound(r)
   r.confirmedRound = 3
@@ -187,13 +186,13 @@ test('a new leader has a lease from its own rounds only, though it renounced the
   expect([noteConfirmed(r, 1), leaseHolds(r), r.rounds]).toEqual([true, true, []])
 })
 
-test('a leader without answers remembers its last 1,024 rounds', () => {
+test('a leader that gets no responses remembers only its last 1,024 heartbeat rounds', () => {
   const r = new Leader()
   for (let count = 0; count < 1_100; count++) beginRound(r)
   expect([r.rounds.length, r.rounds.at(-1)?.round]).toEqual([1_024, r.round])
 })
 
-test('a leader counts as paused right after one interval, and no peer seems older for it', () => {
+test("a timer that fires more than one heartbeat interval late ends the leader's lease", () => {
   const r = new Leader()
   renewLease(r, 1, 1_000)
   r.now = 1_011
@@ -202,9 +201,9 @@ test('a leader counts as paused right after one interval, and no peer seems olde
 })
 
 test.each([
-  [7, [{ id: 7, code: 'UNAVAILABLE', leader: 'a' }]],
-  [undefined, []],
-])('a transfer for the call %s fails where its leader is elected again', (id, rejected) => {
+  ['and rejects the call that is waiting for it', 7, [{ id: 7, code: 'UNAVAILABLE', leader: 'a' }]],
+  ['without rejecting anything if no call is waiting', undefined, []],
+])('abandonTransfer ends a leadership transfer %s', (_, id, rejected) => {
   const out = outbox<never>()
   const transfer: Transfer = { id, to: 'b', chosen: false, deadline: 2_000, told: true }
   const fields = {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { inflight } from '../src/internal.ts'
 
-test('a window that has wrapped around keeps its order when it grows', () => {
+test('the window of in-flight messages keeps its order when it grows after wrapping around', () => {
   const last = 70
   for (let acknowledged = 0; acknowledged <= 20; acknowledged++) {
     const window = inflight()
@@ -18,7 +18,7 @@ test('a window that has wrapped around keeps its order when it grows', () => {
   }
 })
 
-test('a copy of a window is acknowledged apart from it', () => {
+test('a clone of an in-flight window changes independently of the original', () => {
   const window = inflight()
   for (const index of [1, 2, 3]) window.add(index, 10 * index)
   window.acknowledge(1)

@@ -1,9 +1,9 @@
-// The window of messages under way, against a model that is too simple to be wrong.
+// The window of messages in flight, compared with a plain list as a model.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { inflight } from '../src/internal.ts'
 
-test('the window of messages under way counts what is in it', () => {
+test('the window of in-flight messages reports the count and bytes of its unacknowledged messages', () => {
   const act = fc.oneof(
     fc.record({ do: fc.constant('add' as const), entries: fc.nat(3), bytes: fc.nat(100) }),
     fc.record({ do: fc.constant('acknowledge' as const), back: fc.nat(10) }),

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Leasing } from '../src/algorithm/lease.ts'
 import { leaseHolds, renewLease, renounceLease } from '../src/algorithm/lease.ts'
 
-test('a lease that is renounced ends at once, and no later round renews it', () => {
+test('renounceLease ends a lease immediately and permanently', () => {
   const leader: Leasing = {
     role: 'leader',
     now: 0,

@@ -1,4 +1,4 @@
-// Memberships: what is refused, what is equal, and that bytes hold every stage of a change.
+// Validation, comparison and encoding of memberships.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Membership } from '@quorate/core'
@@ -16,7 +16,7 @@ import {
 } from '@quorate/core'
 
 describe('membershipOf', () => {
-  it('sorts, and starts at version 1 outside joint consensus', () => {
+  it('sorts the ids, and returns version 1 with no outgoing voters', () => {
     expect(membershipOf({ voters: ['c', 'a'], learners: ['b'] })).toEqual({
       version: 1,
       voters: ['a', 'c'],
@@ -29,13 +29,13 @@ describe('membershipOf', () => {
 
   it.each([
     ['no voter', { voters: [] }, 'INVALID_MEMBERSHIP'],
-    ['a voter twice', { voters: ['a', 'a'] }, 'INVALID_MEMBERSHIP'],
+    ['a duplicate voter', { voters: ['a', 'a'] }, 'INVALID_MEMBERSHIP'],
     [
       'a voter who is also a learner',
       { voters: ['a', 'b'], learners: ['b'] },
       'INVALID_MEMBERSHIP',
     ],
-    ['a witness that is no voter', { voters: ['a'], witnesses: ['b'] }, 'INVALID_MEMBERSHIP'],
+    ['a witness that is not a voter', { voters: ['a'], witnesses: ['b'] }, 'INVALID_MEMBERSHIP'],
     ['only witnesses', { voters: ['a'], witnesses: ['a'] }, 'INVALID_MEMBERSHIP'],
     ['an id with a slash', { voters: ['../a'] }, 'INVALID_ARGUMENT'],
     ['an id of 65 characters', { voters: ['a'.repeat(65)] }, 'INVALID_ARGUMENT'],
@@ -44,7 +44,7 @@ describe('membershipOf', () => {
   })
 })
 
-describe('roles', () => {
+describe('in a joint membership:', () => {
   const joint: Membership = {
     version: 4,
     voters: ['a', 'b'],
@@ -54,7 +54,7 @@ describe('roles', () => {
     learnersNext: ['c'],
   }
 
-  it('count voters of both halves', () => {
+  it('isVoter, isMember and membersOf include both the old and the new voters', () => {
     expect(['a', 'b', 'c', 'd', 'e'].map((id) => isVoter(joint, id))).toEqual([
       true,
       true,
@@ -66,7 +66,7 @@ describe('roles', () => {
     expect(membersOf(joint)).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  it('are the same whatever the version, and differ by any list', () => {
+  it('sameMembers compares the member lists and ignores the version', () => {
     expect(sameMembers(joint, { ...joint, version: 9 })).toBe(true)
     expect(sameMembers(joint, { ...joint, learnersNext: [] })).toBe(false)
     expect(sameMembers(joint, { ...joint, voters: ['a', 'c'] })).toBe(false)
@@ -86,7 +86,7 @@ describe('membershipCodec', () => {
     learnersNext: ids,
   })
 
-  it('holds every stage', () => {
+  it('round-trips any membership', () => {
     fc.assert(
       fc.property(membership, (value) => {
         expect(decode(membershipCodec, encode(membershipCodec, value))).toEqual(value)
@@ -94,7 +94,7 @@ describe('membershipCodec', () => {
     )
   })
 
-  it('refuses every single-byte change that would not be canonical, and never fails otherwise', () => {
+  it('throws MALFORMED for a flipped bit unless the result is another valid encoding', () => {
     const bytes = encode(
       membershipCodec,
       membershipOf({ voters: ['a', 'b', 'c'], learners: ['d'] }),
@@ -117,18 +117,18 @@ function isCanonicalOrRefused(bytes: Uint8Array): boolean {
   }
 }
 
-describe('each list', () => {
+describe('member lists:', () => {
   it.each([
-    { voters: ['a'], learners: ['b', 'c', 'b'] },
-    { voters: ['a', 'b', 'c'], witnesses: ['b', 'b'] },
-    { voters: ['a', 'b'], learners: ['c'], witnesses: ['c'] },
-  ])('of %j is checked', (target) => {
+    ['a duplicate learner', { voters: ['a'], learners: ['b', 'c', 'b'] }],
+    ['a duplicate witness', { voters: ['a', 'b', 'c'], witnesses: ['b', 'b'] }],
+    ['a witness that is a learner', { voters: ['a', 'b'], learners: ['c'], witnesses: ['c'] }],
+  ])('membershipOf refuses %s', (_, target) => {
     expect(() => membershipOf(target)).toThrow(
       expect.objectContaining({ code: 'INVALID_MEMBERSHIP' }),
     )
   })
 
-  it('is a sorted copy', () => {
+  it('membershipOf returns sorted copies of the given lists', () => {
     const target = { voters: ['c', 'a', 'B'], learners: ['e', 'd'], witnesses: ['c', 'a'] }
     const sorted = { voters: ['B', 'a', 'c'], learners: ['d', 'e'], witnesses: ['a', 'c'] }
     expect(membershipOf(target, 4)).toMatchObject({ version: 4, ...sorted })
@@ -136,7 +136,7 @@ describe('each list', () => {
   })
 
   it.each(['voters', 'learners', 'witnesses', 'outgoing', 'learnersNext'])(
-    'is compared: %s',
+    'sameMembers detects a difference in the %s list',
     (list) => {
       const of = (...ids: string[]): Membership => ({
         ...membershipOf({ voters: ['a'] }),

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest'
 import { inMicrotask } from '../src/microtask.ts'
 
-it('runs in order with other microtasks', async () => {
+it('inMicrotask runs its callback in order with other microtasks', async () => {
   const order: number[] = []
   queueMicrotask(() => order.push(1))
   inMicrotask(() => order.push(2))
@@ -11,7 +11,7 @@ it('runs in order with other microtasks', async () => {
   expect(order).toEqual([1, 2, 3])
 })
 
-it('throws the error of a callback outside any promise', async () => {
+it('inMicrotask rethrows a callback error as an uncaught exception, not as a promise rejection', async () => {
   using queue = vi.spyOn(globalThis, 'queueMicrotask').mockImplementation(() => {})
   inMicrotask(() => {
     throw new Error('a bug')

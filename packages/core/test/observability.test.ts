@@ -1,11 +1,11 @@
-// What loggers get, and what those make of it that write lines of JSON.
+// How errors are passed to loggers, and how they appear in JSON log lines.
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import type { LogFields } from '../src/index.ts'
 import { QuorateError, silentLogger } from '../src/index.ts'
 import { readableErrors } from '../src/internal.ts'
 
-it('errors have their text in a line of JSON, and stay what they are', () => {
+it('readableErrors serialises code, message and cause without replacing the error object', () => {
   const lines: LogFields[] = []
   const logger = readableErrors({ ...silentLogger, warn: (fields) => void lines.push(fields) })
   const cause = Object.assign(new Error('EIO: read'), { code: 'EIO' })
@@ -26,18 +26,21 @@ it('errors have their text in a line of JSON, and stay what they are', () => {
   expect(JSON.stringify(lines[1])).toContain('endless')
 })
 
-it.each(['debug', 'info', 'warn', 'error'] as const)('%s keeps its level and message', (level) => {
-  const lines: string[] = []
-  const write = (fields: LogFields, message: string): void =>
-    void lines.push(message + JSON.stringify(fields))
-  const error = runInNewContext('new Error("foreign", { cause: 5 })') as unknown
-  const own = Object.assign(new Error('hidden'), { toJSON: () => 'own' })
-  readableErrors({ ...silentLogger, [level]: write })[level]({ own, error }, 'text')
-  expect(lines).toEqual(['text{"own":"own","error":{"message":"foreign","cause":5}}'])
-  expect(Object.keys(error as object)).toEqual([])
-})
+it.each(['debug', 'info', 'warn', 'error'] as const)(
+  'readableErrors forwards a log call of level %s with its message and fields',
+  (level) => {
+    const lines: string[] = []
+    const write = (fields: LogFields, message: string): void =>
+      void lines.push(message + JSON.stringify(fields))
+    const error = runInNewContext('new Error("foreign", { cause: 5 })') as unknown
+    const own = Object.assign(new Error('hidden'), { toJSON: () => 'own' })
+    readableErrors({ ...silentLogger, [level]: write })[level]({ own, error }, 'text')
+    expect(lines).toEqual(['text{"own":"own","error":{"message":"foreign","cause":5}}'])
+    expect(Object.keys(error as object)).toEqual([])
+  },
+)
 
-it('an error is written with five causes', () => {
+it('readableErrors serialises at most five nested causes', () => {
   const error = new Error('again')
   error.cause = error
   readableErrors(silentLogger).warn({ error }, '')

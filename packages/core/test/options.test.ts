@@ -5,7 +5,7 @@ import { nearestName, rejectUnknownOptions, requirePart } from '@quorate/core/in
 const known = ['id', 'transport', 'storage', 'drainTimeoutMs', 'closeTimeoutMs']
 
 describe('rejectUnknownOptions', () => {
-  test('takes what is known, also where its value is undefined', () => {
+  test('accepts known options, even if their value is undefined', () => {
     expect(() => rejectUnknownOptions({}, known, 'f')).not.toThrow()
     expect(() => rejectUnknownOptions({ id: 1, storage: undefined }, known, 'f')).not.toThrow()
   })
@@ -15,7 +15,7 @@ describe('rejectUnknownOptions', () => {
     ['Transport', 'transport'],
     ['drainTimeout', 'drainTimeoutMs'],
     ['ID', 'id'],
-  ])('names %s and %s', (name, nearest) => {
+  ])('refuses the misspelt option %s and suggests %s', (name, nearest) => {
     const refused = (): void => rejectUnknownOptions({ [name]: 1 }, known, 'createHost')
     expect(refused).toThrow(`unknown option "${name}" of createHost; is "${nearest}" meant?`)
     expect(refused).toThrow(
@@ -23,25 +23,30 @@ describe('rejectUnknownOptions', () => {
     )
   })
 
-  test('lists what there is where no name is near', () => {
+  test('lists the known options if no name is similar', () => {
     expect(() => rejectUnknownOptions({ colour: 1 }, known, 'f')).toThrow('known are id, transport')
   })
 
-  test.each(['__proto__', 'constructor', 'toString'])('knows no %s', (name) => {
+  test.each(['__proto__', 'constructor', 'toString'])('refuses %s as an unknown option', (name) => {
     const options = JSON.parse(`{"${name}":1}`) as object
     expect(() => rejectUnknownOptions(options, known, 'f')).toThrow('unknown option')
   })
 
-  test('does not compare a name without an end', () => {
+  test('refuses a very long option name without suggesting a correction', () => {
     const name = 'x'.repeat(1_000_000)
     expect(() => rejectUnknownOptions({ [name]: 1 }, known, 'f')).toThrow('unknown option')
     expect(nearestName(name, known)).toBeUndefined()
   })
 
-  test.each([undefined, null, 'a', 3])('takes no %s for options', (options) => {
-    const refused = (): void => rejectUnknownOptions(options as unknown as object, known, 'f')
-    expect(refused).toThrow(new TypeError(`the options of f are an object, got ${shown(options)}`))
-  })
+  test.each([undefined, null, 'a', 3])(
+    'throws a TypeError if it is given %j instead of an options object',
+    (options) => {
+      const refused = (): void => rejectUnknownOptions(options as unknown as object, known, 'f')
+      expect(refused).toThrow(
+        new TypeError(`the options of f are an object, got ${shown(options)}`),
+      )
+    },
+  )
 })
 
 const shown = (value: unknown): string =>
@@ -51,7 +56,7 @@ describe('requirePart', () => {
   const wanted = "the storage of f must be an object such as fsStorage('./data'), got "
   function fsStorage(): void {}
 
-  test('takes what has the methods, its own or inherited', () => {
+  test('accepts an object that inherits the required methods', () => {
     class Part {
       open(): void {}
     }
@@ -59,12 +64,16 @@ describe('requirePart', () => {
   })
 
   test.each([
-    ['undefined', undefined],
-    ['null', null],
-    ['"./data"', './data'],
-    ['another object', { close() {} }],
-    ['the function fsStorage, which has to be called', fsStorage],
-  ])('says that it got %s', (got, part) => {
+    ['undefined', 'undefined', undefined],
+    ['null', 'null', null],
+    ['a string', '"./data"', './data'],
+    ['an object without the required methods', 'another object', { close() {} }],
+    [
+      'a factory function instead of its result',
+      'the function fsStorage, which has to be called',
+      fsStorage,
+    ],
+  ])('throws a descriptive TypeError if it is given %s', (_, got, part) => {
     const refused = (): void =>
       requirePart('the storage of f', part, ['open'], "fsStorage('./data')")
     expect(refused).toThrow(new TypeError(`${wanted}${got}`))
@@ -72,23 +81,31 @@ describe('requirePart', () => {
 })
 
 test.each([
-  ['STORAGE', 'storage'],
-  ['idea', 'id'],
-  ['stxrxge', 'storage'],
-  ['sxxrxge', undefined],
-  ['drainTimeXXXXs', 'drainTimeoutMs'],
-  ['drainTimXXXXXs', undefined],
-  ['clainTimeoutMs', 'drainTimeoutMs'],
-  ['closnTimeoutMs', 'closeTimeoutMs'],
-])('the name nearest to %s is %s', (name, nearest) => {
+  ['suggests a name that differs only in case', 'STORAGE', 'storage'],
+  ['suggests a short name if two letters were added to it', 'idea', 'id'],
+  ['suggests a seven-letter name if two letters are wrong', 'stxrxge', 'storage'],
+  ['does not suggest a seven-letter name if three letters are wrong', 'sxxrxge', undefined],
+  ['suggests a 14-letter name if four letters are wrong', 'drainTimeXXXXs', 'drainTimeoutMs'],
+  ['does not suggest a 14-letter name if five letters are wrong', 'drainTimXXXXXs', undefined],
+  [
+    'suggests the closer of two similar names if it is listed first',
+    'clainTimeoutMs',
+    'drainTimeoutMs',
+  ],
+  [
+    'suggests the closer of two similar names if it is listed last',
+    'closnTimeoutMs',
+    'closeTimeoutMs',
+  ],
+])('nearestName %s', (_, name, nearest) => {
   expect(nearestName(name, known)).toBe(nearest)
 })
 
-test('an unknown option is refused after known ones, and without a value', () => {
+test('an unknown option is refused even if its value is undefined', () => {
   expect(() => rejectUnknownOptions({ id: 1, colour: undefined }, known, 'f')).toThrow('"colour"')
 })
 
-test('a part needs every method, as a function', () => {
+test('requirePart refuses an object if a required method is missing or is not a function', () => {
   for (const part of [{ open() {} }, { open() {}, close: true }]) {
     expect(() => requirePart('a part', part, ['open', 'close'], 'part()')).toThrow(TypeError)
   }

@@ -26,7 +26,7 @@ test.each<[keyof Effects, (out: Outbox<string>) => unknown, unknown]>([
   ['install', (out) => (out.install = snapshot), snapshot],
   ['fetchSnapshot', (out) => (out.fetchSnapshot = fetch), fetch],
   ['takeSnapshot', (out) => (out.takeSnapshot = true), true],
-])('%s is returned once', (name, cause, value) => {
+])('an outbox returns a queued "%s" effect exactly once', (name, cause, value) => {
   const out = outbox<string>()
   const none = { ...noEffects, takeSnapshot: false }
   cause(out)
@@ -37,13 +37,17 @@ test.each<[keyof Effects, (out: Outbox<string>) => unknown, unknown]>([
   expect(effects).toEqual({ ...none, [name]: value })
 })
 
-test.each<[Partial<WriteBatch>, (out: Outbox<string>) => unknown]>([
-  [{}, (out) => (out.hardStateChanged = true)],
-  [{ truncateFrom: 2 }, (out) => (out.truncateFrom = 2)],
-  [{ compactTo: 2 }, (out) => (out.compactTo = 2)],
-  [{ snapshot }, (out) => (out.snapshot = snapshot)],
-  [{ append: [entry, entry] }, (out) => [entry, entry].forEach((each) => out.append([each]))],
-])('a change is written once: %#', (fields, cause) => {
+test.each<[string, Partial<WriteBatch>, (out: Outbox<string>) => unknown]>([
+  ['a change of the hard state', {}, (out) => (out.hardStateChanged = true)],
+  ['a log truncation', { truncateFrom: 2 }, (out) => (out.truncateFrom = 2)],
+  ['a log compaction', { compactTo: 2 }, (out) => (out.compactTo = 2)],
+  ['a snapshot', { snapshot }, (out) => (out.snapshot = snapshot)],
+  [
+    'appended entries',
+    { append: [entry, entry] },
+    (out) => [entry, entry].forEach((each) => out.append([each])),
+  ],
+])('an outbox puts %s into exactly one write batch', (_, fields, cause) => {
   const out = outbox<string>()
   const hardState = Uint8Array.of(1)
   cause(out)

@@ -1,5 +1,4 @@
-// The reads that wait: each goes by a round that began no earlier than it came, in the order in which they
-// came, or is given up.
+// Pending reads: their confirmation by heartbeat rounds, their expiry and their forwarding.
 import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { createRandom } from '@quorate/core'
@@ -19,7 +18,7 @@ function read(id: number, index: number, deadline = 1_000): LeaderRead {
 const ids = (reads: readonly { id: number }[]): number[] => reads.map(({ id }) => id)
 
 describe('reads that wait at a leader', () => {
-  test('are confirmed by the first round after they came, in order', () => {
+  test('are confirmed by the first heartbeat round that began after their arrival', () => {
     const act = fc.oneof(
       fc.constant('read' as const),
       fc.constant('begin' as const),
@@ -48,7 +47,7 @@ describe('reads that wait at a leader', () => {
     )
   })
 
-  test('want no round before it is known what earlier leaders committed', () => {
+  test('trigger no heartbeat round until the leader knows the commit index', () => {
     const reads = pendingReads()
     reads.led.push(read(1, -1))
     expect(reads.wantRound).toBe(false)
@@ -62,7 +61,7 @@ describe('reads that wait at a leader', () => {
     expect(ids(reads.confirmed(2))).toEqual([1])
   })
 
-  test('are given up once their time is over, whatever came before them', () => {
+  test('expire at their own deadlines, regardless of their order', () => {
     const reads = pendingReads()
     reads.led.push(read(1, 1, 30), read(2, 1, 10), read(3, 1, 20))
     expect(reads.expired(9)).toEqual([])
@@ -71,7 +70,7 @@ describe('reads that wait at a leader', () => {
   })
 })
 
-test('a copy has all reads, and changes none of the original', () => {
+test('a clone of the pending reads changes independently of the original', () => {
   const reads = pendingReads()
   reads.led.push(read(1, 1))
   reads.forwarded.set(7, { id: 2, token: 7, lease: true, deadline: 10, sentAt: 0 })
@@ -87,14 +86,14 @@ test('a copy has all reads, and changes none of the original', () => {
   expect(copy).toEqual(reads)
 })
 
-test('a token is drawn again while it is in use, from 53 bits', () => {
+test('drawToken draws random 53-bit tokens until it finds an unused token', () => {
   const drawn: number[] = []
   const token = drawToken(createRandom(1), (each) => drawn.push(each) < 3)
   expect([new Set(drawn).size, drawn.at(-1)]).toEqual([3, token])
   expect(drawn.every((each) => Number.isSafeInteger(each) && each > 2 ** 40)).toBe(true)
 })
 
-test('a forwarded read is sent again at its tick, also where the time is rounded', () => {
+test('a forwarded read is retried at its scheduled tick despite floating-point rounding of the time', () => {
   const sentAt = 212.3
   const r: Forwarding & { now: number } = {
     id: 'b',

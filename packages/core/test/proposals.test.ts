@@ -1,4 +1,4 @@
-// What is proposed: taken within the limits and refused beyond them, with a reason.
+// Proposals are accepted within the limits, and refused with a reason beyond them.
 import { describe, expect, test } from 'vitest'
 import type { Rejection } from '@quorate/core'
 import { defaultLimits } from '@quorate/core'
@@ -26,13 +26,13 @@ function proposed(...sizes: readonly number[]): number | Pick<Rejection, 'code' 
   return bytes ?? rejected.map(({ code, reason }) => ({ code, reason }))
 }
 
-describe('commands that are proposed at once', () => {
-  test('are taken up to the limits', () => {
+describe('commands that are proposed together', () => {
+  test('are accepted up to batchCommandsMax and commandBytesMax', () => {
     expect(proposed(0)).toBe(0)
     expect(proposed(10, 0, 10)).toBe(20)
   })
 
-  test('are refused where there are none, too many, or one that is too large', () => {
+  test('are refused if the batch is empty, too long or contains an oversized command', () => {
     expect(proposed()).toEqual([
       { code: 'INVALID_ARGUMENT', reason: '0 commands, 1 to 3 can be proposed at once' },
     ])
@@ -45,7 +45,7 @@ describe('commands that are proposed at once', () => {
   })
 })
 
-test('there is room while few entries and bytes wait, for what is empty, and where nothing waits', () => {
+test('a proposal is admitted within the limits on pending entries and bytes, or if nothing is pending', () => {
   const room = (waiting: number, waitingBytes: number, count: number, bytes: number): boolean =>
     hasRoom(limits, waiting, waitingBytes, count, bytes)
   expect([room(4, 10, 1, 10), room(5, 10, 1, 10)]).toEqual([true, false])
@@ -54,7 +54,7 @@ test('there is room while few entries and bytes wait, for what is empty, and whe
   expect([room(1, 25, 1, 0), room(5, 25, 1, 0)]).toEqual([true, false])
 })
 
-test('commands become entries in order, as the bytes that they are', () => {
+test('commandEntries turns commands into consecutive entries without copying their bytes', () => {
   const [first, second] = commands(1, 2) as [Uint8Array, Uint8Array]
   const entries = commandEntries([first, second], 4, 9)
   expect(entries).toEqual([

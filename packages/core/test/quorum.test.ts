@@ -37,7 +37,7 @@ describe('majority', () => {
     expect(majority(voters)).toBe(need)
   })
 
-  it('is the least number of which any two sets meet', () => {
+  it('is the smallest size at which any two sets of voters overlap', () => {
     for (let size = 1; size <= 6; size++) {
       const voters = ids.slice(0, size)
       const meets = (need: number): boolean => {
@@ -51,7 +51,7 @@ describe('majority', () => {
 })
 
 describe('voteOutcome', () => {
-  it('is won, lost or open exactly as any completion of the votes would decide', () => {
+  it('is pending exactly as long as outstanding votes could change the result', () => {
     for (let size = 1; size <= 5; size++) {
       const voters = ids.slice(0, size)
       for (const votes of assignments([true, false, undefined], size)) {
@@ -67,7 +67,7 @@ describe('voteOutcome', () => {
     }
   })
 
-  it('needs both halves in joint consensus', () => {
+  it('needs majorities of both the old and the new voters in joint consensus', () => {
     const voters = ['a', 'b', 'c']
     const outgoing = ['c', 'd', 'e']
     for (const votes of assignments([true, false, undefined], 5)) {
@@ -82,7 +82,7 @@ describe('voteOutcome', () => {
     }
   })
 
-  it("of one half only, outside joint consensus, is that half's", () => {
+  it('depends only on the current voters outside joint consensus', () => {
     expect(jointVoteOutcome({ voters: ['a'], outgoing: [] }, () => true)).toBe('won')
     expect(jointVoteOutcome({ voters: ['a'], outgoing: [] }, () => false)).toBe('lost')
   })
@@ -105,7 +105,7 @@ describe('quorumIndex', () => {
     }
   })
 
-  it('needs a quorum of both halves in joint consensus', () => {
+  it('needs a quorum of both the old and the new voters in joint consensus', () => {
     const membership = { voters: ['a', 'b', 'c'], outgoing: ['c', 'd', 'e'] }
     for (const reached of assignments([0, 5, 9], 5)) {
       const indexOf = (id: NodeId): number => reached[ids.indexOf(id)] as number
@@ -117,11 +117,11 @@ describe('quorumIndex', () => {
     }
   })
 
-  it('is no limit where there are no voters', () => {
+  it('is infinite if there are no voters', () => {
     expect(quorumIndex([], () => 0)).toBe(Number.POSITIVE_INFINITY)
   })
 
-  it('refuses a quorum of none, or of more than all', () => {
+  it('refuses a quorum size of zero or above the number of voters', () => {
     expect(() => quorumIndex(['a'], () => 0, 0)).toThrow('quorum')
     expect(() => quorumIndex(['a'], () => 0, 2)).toThrow('quorum')
   })

@@ -9,12 +9,12 @@ const take = (seed: number, count: number): number[] => {
 }
 
 describe('createRandom', () => {
-  it('repeats a seed, and differs between seeds', () => {
+  it('gives the same values for the same seed, and different values for another seed', () => {
     expect(take(7, 50)).toEqual(take(7, 50))
     expect(take(7, 50)).not.toEqual(take(8, 50))
   })
 
-  it('gives the values that this version has always given', () => {
+  it('returns the pinned sequence of values for a seed', () => {
     expect(take(1, 4)).toMatchInlineSnapshot(`
       [
         393288148,
@@ -26,7 +26,7 @@ describe('createRandom', () => {
     expect(createRandom(1).fork('net').uint32()).toMatchInlineSnapshot(`1960674179`)
   })
 
-  it('forks by seed and label alone: draws in between change nothing', () => {
+  it('forks a generator that depends only on the seed and the label, not on earlier draws', () => {
     const one = createRandom(3)
     const two = createRandom(3)
     for (let drawn = 0; drawn < 100; drawn++) two.uint32()
@@ -34,7 +34,7 @@ describe('createRandom', () => {
     expect(one.fork('disk').uint32()).not.toBe(one.fork('net').uint32())
   })
 
-  it('is uniform enough in every bound: chi-square over 16 cells', () => {
+  it('passes a chi-square test of uniformity over 16 cells', () => {
     const random = createRandom(42)
     const cells = Array.from({ length: 16 }, () => 0)
     for (let drawn = 0; drawn < 160_000; drawn++) {
@@ -46,7 +46,7 @@ describe('createRandom', () => {
     expect(chiSquare).toBeLessThan(44.3)
   })
 
-  it('keeps to its bounds', () => {
+  it('returns integers below the requested bound', () => {
     const random = createRandom(9)
     for (const bound of [1, 2, 3, 1000, 2 ** 31 + 1, 2 ** 32]) {
       for (let drawn = 0; drawn < 200; drawn++) {
@@ -69,37 +69,37 @@ describe('createRandom', () => {
 })
 
 describe('randomSeed', () => {
-  it('uses each word of entropy once, also across refills', () => {
+  it('returns different seeds over 1,000 calls', () => {
     // Two equal words are possible by chance.
     expect(new Set(Array.from({ length: 1_000 }, randomSeed)).size).toBeGreaterThan(997)
   })
 
-  it('is a 32-bit seed', () => {
+  it('returns a seed that createRandom accepts', () => {
     const seed = randomSeed()
     expect(() => createRandom(seed)).not.toThrow()
   })
 })
 
-describe('a source', () => {
-  it('has no bias where a bound does not divide 2^32', () => {
+describe('a random source', () => {
+  it('has no modulo bias if the bound does not divide 2^32', () => {
     const random = createRandom(1)
     const drawn = Array.from({ length: 3_000 }, () => random.below(3 * 2 ** 30))
     // A third is expected, and the remainder of a division would give half.
     expect(drawn.filter((value) => value < 2 ** 30).length).toBeLessThan(1_150)
   })
 
-  it('derives bounded values and fractions from one draw each', () => {
+  it('consumes one 32-bit value for each bounded integer or fraction', () => {
     const random = createRandom(1)
     expect([random.below(1_000), random.fraction()]).toEqual([148, 2_174_103_013 / 2 ** 32])
   })
 
-  it('can be made again from its seed, also a fork, and forks of other seeds differ', () => {
+  it('made by fork() can be recreated from its own seed', () => {
     const fork = createRandom(0xffffffff).fork('x')
     expect(createRandom(fork.seed).uint32()).toBe(fork.uint32())
     expect(createRandom(0).fork('x').seed).not.toBe(fork.seed)
   })
 
-  it('refuses seeds and bounds that 32 bits do not hold', () => {
+  it('refuses a seed or bound that is not a 32-bit integer', () => {
     expect(() => createRandom(2 ** 32)).toThrow('seed')
     expect(() => createRandom(1).below(1.5)).toThrow('bound')
     expect(new Set(Array.from({ length: 4 }, randomSeed)).size).toBeGreaterThan(1)

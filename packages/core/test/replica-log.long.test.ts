@@ -1,4 +1,4 @@
-// The log in memory of a replica, against a model that is too simple to be wrong.
+// The in-memory log of a replica, compared with a simple model.
 import type { Entry } from '../src/index.ts'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -98,7 +98,7 @@ const step = fc.oneof(
   },
 )
 
-test('the log is what was done to it, and durable as far as no write under way takes it back', () => {
+test('a replica log matches a simple model after random changes and disk writes', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const log = replicaLog(1, 0, [{ from: 0, epoch: 0 }], [], 300)
@@ -174,7 +174,7 @@ test('the log is what was done to it, and durable as far as no write under way t
   )
 })
 
-test('a slice stops before the bytes that it may have, but holds one entry', () => {
+test('a slice of a log stays within its byte limit, but always has at least one entry', () => {
   const log = replicaLog(1, 0, [{ from: 0, epoch: 0 }], [], 10_000)
   for (let index = 1; index <= 5; index++)
     log.append([{ index, epoch: 1, kind: 'command', payload }])
@@ -194,26 +194,29 @@ test.each([
   [10, 0, 7],
   [3, 10, 4],
   [0, 0, 1],
-])('of ten entries, %d durable and %d applied, memory begins at %d', (durable, applied, first) => {
-  const log = replicaLog(1, 0, [], [], 2 * 74)
-  const entries = entriesOf(1, 1, 1, 1, 1, 1, 1, 1, 1, 1)
-  log.append(entries.slice(0, durable))
-  log.persisting(1)
-  log.append(entries.slice(durable))
-  log.persisting(2)
-  log.persisted(1)
-  log.trim(applied)
-  expect([log.stableIndex, log.windowFirst]).toEqual([durable, first])
-})
+])(
+  'a ten-entry log with %d durable and %d applied entries trims its cache to start at index %d',
+  (durable, applied, first) => {
+    const log = replicaLog(1, 0, [], [], 2 * 74)
+    const entries = entriesOf(1, 1, 1, 1, 1, 1, 1, 1, 1, 1)
+    log.append(entries.slice(0, durable))
+    log.persisting(1)
+    log.append(entries.slice(durable))
+    log.persisting(2)
+    log.persisted(1)
+    log.trim(applied)
+    expect([log.stableIndex, log.windowFirst]).toEqual([durable, first])
+  },
+)
 
-test('a slice of the newest batch keeps to its last index and bytes', () => {
+test('a slice of the most recently appended entries respects the requested last index and byte limit', () => {
   const log = replicaLog(1, 0, [], [], 10_000)
   log.append(entriesOf(1, 1, 1))
   const slices = [log.slice(1, 2, 9_999), log.slice(1, 3, 29), log.slice(2, 3, 9_999)]
   expect(slices).toMatchObject([1, 1, 2].map((index) => [{ index }, { index: index + 1 }]))
 })
 
-test('a log skips whole epochs in the search for a match', () => {
+test('lastOfEpochUpTo finds the last index whose epoch is at most the given epoch', () => {
   const epochs = [1, 1, 3, 3, 3, 6, 6]
   const log = replicaLog(1, 0, [], [], 10_000)
   log.append(entriesOf(...epochs))
@@ -225,7 +228,7 @@ test('a log skips whole epochs in the search for a match', () => {
   }
 })
 
-test('a log stays exact over thousands of writes, while the disk is always one behind', () => {
+test('a log reports the correct durable index while the disk always lags one write behind', () => {
   const log = replicaLog(1, 0, [], [], 2 * 74)
   for (let index = 1; index <= 2_500; index++) {
     log.append([{ index, epoch: 1, kind: 'command', payload }])
@@ -237,14 +240,14 @@ test('a log stays exact over thousands of writes, while the disk is always one b
   }
 })
 
-test('a recovered log is durable, and holds only the entries within its indexes', () => {
+test('a log loaded from disk ignores entries outside its first and last index', () => {
   const runs = [1, 2, 3].map((epoch) => ({ from: 2 * epoch - 1, epoch }))
   const log = replicaLog(3, 4, runs, entriesOf(1, 1, 2, 2, 3), 10_000)
   expect(log).toMatchObject({ stableIndex: 4, lastEpoch: 2, windowFirst: 3, windowBytes: 148 })
   expect([1, 2, 3, 5].map((index) => log.epoch(index))).toEqual([undefined, 1, 2, undefined])
 })
 
-test('a log frees what is compacted, and can be cut back before its entries in memory', () => {
+test('a log keeps its cache consistent when it is truncated or compacted', () => {
   const entries = entriesOf(1, 1, 1, 1, 1)
   const log = replicaLog(1, 5, [{ from: 0, epoch: 1 }], entries.slice(3), 10_000)
   log.truncateFrom(3)
@@ -255,7 +258,7 @@ test('a log frees what is compacted, and can be cut back before its entries in m
   expect(log).toMatchObject({ firstIndex: 5, windowFirst: 5, windowBytes: 74 })
 })
 
-test('a copy of a log has its entries and its pending writes, and changes none of them', () => {
+test('a clone of a log changes independently of the original', () => {
   const log = replicaLog(1, 0, [], [], 10_000)
   log.append(entriesOf(1, 2))
   log.persisting(1)

@@ -4,7 +4,7 @@ import { rejectUnknownOptions } from '../src/options.ts'
 
 const KNOWN = ['strictHelpers', 'bootstrapQuorum']
 
-test('a retired option accepts its safe value only in a call that lists the option', () => {
+test('a retired option is still accepted if its value matches the current behaviour', () => {
   rejectUnknownOptions({ strictHelpers: true, bootstrapQuorum: 'all' }, KNOWN, 'open')
   rejectUnknownOptions({ strictHelpers: undefined }, KNOWN, 'open')
   expect(() => rejectUnknownOptions({ strictErrors: true }, KNOWN, 'open')).toThrow(
@@ -13,11 +13,15 @@ test('a retired option accepts its safe value only in a call that lists the opti
 })
 
 test.each([
-  [{ strictHelpers: false }, 'got false; remove it, and await every helper'],
-  [{ strictHelpers: 'true' }, 'got "true"; remove it'],
-  [{ bootstrapQuorum: 'majority' }, 'start all initial members'],
-  [{ bootstrapDelayMs: 0 }, 'start all initial members'],
-])('%o is refused with the upgrade step', (options, step) => {
+  [
+    'strictHelpers is false',
+    { strictHelpers: false },
+    'got false; remove it, and await every helper',
+  ],
+  ['strictHelpers is a string', { strictHelpers: 'true' }, 'got "true"; remove it'],
+  ['bootstrapQuorum is "majority"', { bootstrapQuorum: 'majority' }, 'start all initial members'],
+  ['bootstrapDelayMs is set', { bootstrapDelayMs: 0 }, 'start all initial members'],
+])('options are refused with upgrade instructions if the retired option %s', (_, options, step) => {
   expect(() => rejectUnknownOptions(options, KNOWN, 'open')).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTIONS', message: expect.stringContaining(step) }),
   )

@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { offAbort, onAbort } from '../src/index.ts'
 
-test('an abort calls the listeners that remain, whichever were removed', () => {
+test('aborting a signal calls exactly the listeners that have not been removed', () => {
   const all = [0, 1, 2, 3]
   for (let removed = 0; removed < 2 ** all.length; removed++) {
     const controller = new AbortController()
@@ -21,7 +21,7 @@ test('an abort calls the listeners that remain, whichever were removed', () => {
   }
 })
 
-test('a signal is used again after its last listener was removed, and keeps none once aborted', () => {
+test('onAbort still works on a signal whose earlier listeners were all removed', () => {
   const controller = new AbortController()
   const { signal } = controller
   const called: string[] = []

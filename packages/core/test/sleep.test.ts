@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createRandom, systemClock } from '../src/index.ts'
 import { backoffMs, sleep } from '../src/internal.ts'
 
-test('backoffMs doubles up to its maximum, and jitter takes off at most half', () => {
+test('backoffMs doubles the delay with each retry, up to the maximum', () => {
   expect([0, 1, 2, 3, 5_000].map((retries) => backoffMs(retries, 10, 50))).toEqual([
     10, 20, 40, 50, 50,
   ])
@@ -14,7 +14,7 @@ test('backoffMs doubles up to its maximum, and jitter takes off at most half', (
 })
 
 test.each(['its delay', 'an abort'])(
-  'sleep ends with %s, and leaves no timer or listener',
+  'sleep ends after %s, and leaves no timer or listener',
   async (end) => {
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())

@@ -1,4 +1,4 @@
-// The suite that every consensus core must pass, and broken cores that it must find here too.
+// Runs the consensus conformance suite against Paxos, and checks that the suite detects deliberately broken cores.
 import {
   brokenCores,
   consensusChecks,
@@ -13,10 +13,13 @@ const sound: ConsensusHarness = { consensus: paxos() }
 
 consensusConformance({ ...sound, name: 'paxos', test: { describe, it } })
 
-describe('Paxos that', () => {
-  it.each(brokenCores)('$name fails the check for it', ({ fails, breaks }) => {
-    const check = consensusChecks.find(({ name }) => name === fails)
-    if (check === undefined) throw new Error(`no check ${fails}`)
-    expect(() => runConsensusCheck(check, { consensus: breaks(paxos()) })).toThrow(/\S/)
-  })
+describe('the conformance suite', () => {
+  it.each(brokenCores.map((core) => [core.name, core] as const))(
+    'detects a Paxos core with the deliberate defect "%s"',
+    (_name, { fails, breaks }) => {
+      const check = consensusChecks.find(({ name }) => name === fails)
+      if (check === undefined) throw new Error(`no check ${fails}`)
+      expect(() => runConsensusCheck(check, { consensus: breaks(paxos()) })).toThrow(/\S/)
+    },
+  )
 })

@@ -19,7 +19,7 @@ function namesIn(folder: string, pattern: RegExp): readonly string[] {
     .flatMap((text) => [...text.matchAll(pattern)].map(([, name]) => name as string))
 }
 
-test('every mark in the sources is hit', () => {
+test('the simulated scenarios reach every branch that the source code marks for coverage', () => {
   const hit = new Set<string>()
   const tracer: Tracer = { enabled: true, event() {}, mark: (name) => void hit.add(name) }
   const own = namesIn('../src/', /mark\(\s*'([^']+)'/g)

@@ -1,5 +1,5 @@
-// Options are refused when the factory is made, and quorums that do not fit the members when a
-// replica is: with a code and in words.
+// Validation of options. `paxos()` refuses invalid options, and a replica refuses quorum sizes that are invalid for
+// its members.
 import type { ConsensusCore, MembershipTarget } from '@quorate/core'
 import {
   createRandom,
@@ -34,20 +34,20 @@ function codeOf(run: () => unknown): string {
 }
 
 test.each<[string, PaxosOptions]>([
-  ['an unknown one', { electionTimeout: 5 } as PaxosOptions],
-  ['a timeout that is no integer', { electionTimeoutMs: 1.5 }],
+  ['an unknown option name', { electionTimeout: 5 } as PaxosOptions],
+  ['an election timeout that is not an integer', { electionTimeoutMs: 1.5 }],
   [
-    'heartbeats slower than a third of the timeout',
+    'a heartbeat interval above a third of the election timeout',
     { electionTimeoutMs: 300, heartbeatIntervalMs: 101 },
   ],
-  ['a drift over a half', { clockDriftMax: 0.6 }],
-  ['a drift that is no number', { clockDriftMax: Number.NaN }],
-  ['a priority over 100', { priority: 101 }],
-  ['a flag that is none', { quorumReads: 1 as unknown as boolean }],
-  ['a quorum of zero', { quorums: { prepare: 0, accept: 3 } }],
-  ['quorums of null', { quorums: null as never }],
-  ['half of the quorums', { quorums: { prepare: 3 } as never }],
-])('refuses %s', (_what, options) => {
+  ['a clock drift above 0.5', { clockDriftMax: 0.6 }],
+  ['a clock drift of NaN', { clockDriftMax: Number.NaN }],
+  ['a priority above 100', { priority: 101 }],
+  ['a number in place of a boolean', { quorumReads: 1 as unknown as boolean }],
+  ['a quorum size of zero', { quorums: { prepare: 0, accept: 3 } }],
+  ['quorums of null instead of an object', { quorums: null as never }],
+  ['a prepare quorum without an accept quorum', { quorums: { prepare: 3 } as never }],
+])('paxos() refuses %s', (_what, options) => {
   expect(codeOf(() => paxos(options))).toBe('INVALID_OPTIONS')
 })
 
@@ -59,27 +59,30 @@ test.each<[keyof PaxosOptions, number, number, number]>([
   ['hibernateAfterMs', 0, 86_400_000, 1],
   ['promoteLagEntries', 0, Number.MAX_SAFE_INTEGER, 1],
   ['readTimeoutMs', 1, 86_400_000, 1],
-])('%s is from %d to %d, and the error names it', (name, least, most, step) => {
+])('paxos() accepts %s only in the range from %d to %d', (name, least, most, step) => {
   const make = (value: unknown): unknown => paxos({ heartbeatIntervalMs: 1, [name]: value })
   for (const value of [least, most]) make(value)
   for (const value of [least - step, most + step, `${least}`, step === 1 ? least + 0.5 : null]) {
     expect(() => make(value)).toThrow(
-      expect.objectContaining({ code: 'INVALID_OPTIONS', message: expect.stringContaining(name) }),
+      expect.objectContaining({
+        code: 'INVALID_OPTIONS',
+        message: expect.stringContaining(name),
+      }),
     )
   }
 })
 
 test.each([
-  [{ prepare: 1, accept: 31 }, 'none'],
-  [{ prepare: 1, accept: 32 }, 'INVALID_OPTIONS'],
-  [{ prepare: 2, accept: 0 }, 'INVALID_OPTIONS'],
-  [{ prepare: 2.5, accept: 2 }, 'INVALID_OPTIONS'],
-  [{ prepare: 2, accept: 2, read: 2 }, 'INVALID_OPTIONS'],
-])('quorums of %j: %s', (quorums, code) => {
+  ['accepts a prepare quorum of 1 with an accept quorum of 31', { prepare: 1, accept: 31 }, 'none'],
+  ['refuses an accept quorum above 31', { prepare: 1, accept: 32 }, 'INVALID_OPTIONS'],
+  ['refuses an accept quorum of 0', { prepare: 2, accept: 0 }, 'INVALID_OPTIONS'],
+  ['refuses a quorum size that is not an integer', { prepare: 2.5, accept: 2 }, 'INVALID_OPTIONS'],
+  ['refuses an unknown kind of quorum', { prepare: 2, accept: 2, read: 2 }, 'INVALID_OPTIONS'],
+])('paxos() %s', (_what, quorums, code) => {
   expect(codeOf(() => paxos({ quorums }))).toBe(code)
 })
 
-test('the factory for a group of one leaves out the options that need other members', () => {
+test('a one-voter group created with paxos().alone serves reads regardless of the priority and quorum options', () => {
   const { alone } = paxos({ priority: 0, quorums: { prepare: 2, accept: 2 }, quorumReads: true })
   const consensus = alone as NonNullable<typeof alone>
   const group = new CoreCluster<PaxosMessage>({ consensus, members: { voters: ['a'] } })
@@ -90,19 +93,43 @@ test('the factory for a group of one leaves out the options that need other memb
   expect([group.leader(), group.calls.get(read).state]).toEqual(['a', 'done'])
 })
 
-test('takes undefined for the default', () => {
+test('paxos() accepts undefined as the value of an option', () => {
   expect(paxos({ priority: undefined }).name).toBe('paxos')
 })
 
-test.each<[MembershipTarget, number, number, string]>([
-  [{ voters: ['a', 'b', 'c'] }, 2, 2, 'none'],
-  [{ voters: ['a', 'b', 'c'] }, 3, 1, 'none'],
-  [{ voters: ['a', 'b', 'c'] }, 2, 1, 'INVALID_OPTIONS'],
-  [{ voters: ['a', 'b', 'c'] }, 4, 1, 'INVALID_OPTIONS'],
-  [{ voters: ['a', 'b', 'c'] }, 1, 4, 'INVALID_OPTIONS'],
-  [{ voters: ['a', 'b', 'c'], learners: ['l'] }, 2, 2, 'none'],
-  [{ voters: ['a', 'b', 'c'], witnesses: ['c'] }, 2, 2, 'INVALID_OPTIONS'],
-])('members %j with %i and %i: %s', (members, prepare, accept, code) => {
+test.each<[string, MembershipTarget, number, number, string]>([
+  [
+    'with prepare and accept quorums of 2 and 2 succeeds',
+    { voters: ['a', 'b', 'c'] },
+    2,
+    2,
+    'none',
+  ],
+  [
+    'with prepare and accept quorums of 3 and 1 succeeds',
+    { voters: ['a', 'b', 'c'] },
+    3,
+    1,
+    'none',
+  ],
+  [
+    'with quorums of 2 and 1 throws, because such quorums can be disjoint',
+    { voters: ['a', 'b', 'c'] },
+    2,
+    1,
+    'INVALID_OPTIONS',
+  ],
+  ['with a prepare quorum of 4 throws', { voters: ['a', 'b', 'c'] }, 4, 1, 'INVALID_OPTIONS'],
+  ['with an accept quorum of 4 throws', { voters: ['a', 'b', 'c'] }, 1, 4, 'INVALID_OPTIONS'],
+  ['and a learner succeeds', { voters: ['a', 'b', 'c'], learners: ['l'] }, 2, 2, 'none'],
+  [
+    'throws if one of them is a witness',
+    { voters: ['a', 'b', 'c'], witnesses: ['c'] },
+    2,
+    2,
+    'INVALID_OPTIONS',
+  ],
+])('creating a group of three voters %s', (_what, members, prepare, accept, code) => {
   const consensus = paxos({ quorums: { prepare, accept } })
   expect(codeOf(() => new CoreCluster<PaxosMessage>({ consensus, members }))).toBe(code)
 })
@@ -110,7 +137,7 @@ test.each<[MembershipTarget, number, number, string]>([
 const many = (count: number): string[] =>
   Array.from({ length: count }, (_, n) => `v${String(n).padStart(2, '0')}`)
 
-test('a ballot has room for 32 voters, and a group of more is refused', () => {
+test('a group cannot be created with, or grow to, more than 32 voters', () => {
   const start = (voters: string[]): CoreCluster<PaxosMessage> =>
     new CoreCluster<PaxosMessage>({
       consensus: paxos(),
@@ -126,7 +153,7 @@ test('a ballot has room for 32 voters, and a group of more is refused', () => {
   expect(group.rejection(change)).toBe('INVALID_MEMBERSHIP')
 })
 
-test('a group of more voters that was stored before goes on, led by one of the first 32', () => {
+test('only the first 32 voters can campaign in a larger group loaded from disk', () => {
   const voters = many(33)
   const create = (id: string): ConsensusCore<PaxosMessage> =>
     paxos().create({
@@ -170,7 +197,7 @@ test('a group of more voters that was stored before goes on, led by one of the f
   expect([first.status().role, last.status().role]).toEqual(['candidate', 'follower'])
 })
 
-test('a change to members that the quorums do not fit is refused', () => {
+test('a membership change is refused if the quorum sizes do not fit the new voters', () => {
   const consensus = paxos({ quorums: { prepare: 2, accept: 2 } })
   const group = new CoreCluster<PaxosMessage>({ consensus, members: { voters: ['a', 'b', 'c'] } })
   group.campaign('a')
@@ -179,7 +206,7 @@ test('a change to members that the quorums do not fit is refused', () => {
   expect(group.rejection(group.changeMembership('a', { voters }))).toBe('INVALID_MEMBERSHIP')
 })
 
-test('a group keeps its quorums when the caller changes the object', () => {
+test('a group keeps its quorums even if the caller later modifies the options object', () => {
   const quorums = { prepare: 2, accept: 2 }
   const consensus = paxos({ quorums })
   const group = new CoreCluster<PaxosMessage>({ consensus, members: { voters: ['a', 'b', 'c'] } })
@@ -191,7 +218,7 @@ test('a group keeps its quorums when the caller changes the object', () => {
   expect(group.replica('a').running.status()).toMatchObject({ lastIndex: 1, commitIndex: 0 })
 })
 
-test('no witness joins a group', () => {
+test('a membership change that adds a witness is refused', () => {
   const members = { voters: ['a', 'b', 'c'] }
   const group = new CoreCluster<PaxosMessage>({ consensus: paxos(), members })
   group.campaign('a')
@@ -200,7 +227,7 @@ test('no witness joins a group', () => {
   expect(group.rejection(group.changeMembership('a', target))).toBe('INVALID_MEMBERSHIP')
 })
 
-test('every set that promises meets every one that accepts or confirms, and every one that accepts is seen by a read', () => {
+test('valid prepare quorums intersect all accept quorums', () => {
   const ids = [0, 1, 2, 3, 4]
   const subsets = Array.from({ length: 32 }, (_, bits) => ids.filter((at) => (bits >> at) & 1))
   for (let prepare = 1; prepare <= 5; prepare++) {

@@ -34,7 +34,7 @@ function acceptors(): {
 }
 
 describe('a write-once register', () => {
-  test('holds the first value written, for every proposer', () => {
+  test('returns the first written value to every proposer', () => {
     const { ask } = acceptors()
     const a = new WriteOnceRegister('a', names, ask)
     const b = new WriteOnceRegister('b', names, ask)
@@ -43,7 +43,7 @@ describe('a write-once register', () => {
     expect(a.write('third')).toEqual({ value: 'first' })
   })
 
-  test('goes on with one acceptor down, and not with two', () => {
+  test('accepts a write with one of three acceptors down, but not with two', () => {
     const { ask, cut } = acceptors()
     const a = new WriteOnceRegister('a', names, ask)
     cut.add('x')
@@ -54,14 +54,14 @@ describe('a write-once register', () => {
     expect(a.write('w')).toEqual({ value: 'v' })
   })
 
-  test('a value that one acceptor took is finished by the next who finds it', () => {
+  test('completes a partly accepted write instead of writing a new value', () => {
     const { ask, disks } = acceptors()
     const proposal = { ballot: { attempt: 1, proposer: 'a' }, value: 'lost' }
     disks.set('x', { promised: proposal.ballot, accepted: proposal })
     expect(new WriteOnceRegister('b', names, ask).write('new')).toEqual({ value: 'lost' })
   })
 
-  test('a proposer that was refused goes past the ballot that refused it', () => {
+  test('retries a refused write with a ballot above the ballot in the refusal', () => {
     const { ask } = acceptors()
     const b = new WriteOnceRegister('b', names, ask, 6)
     expect(b.write('v')).toEqual({ value: 'v' })
@@ -72,8 +72,8 @@ describe('a write-once register', () => {
   })
 })
 
-describe('an attempt', () => {
-  test('counts each acceptor once, and no answer to another ballot', () => {
+describe('a single-decree proposal attempt', () => {
+  test('counts only one response per acceptor, and only for its own ballot', () => {
     const attempt = new SynodAttempt({ attempt: 2, proposer: 'a' }, names, 'v')
     const other = { attempt: 1, proposer: 'a' }
     attempt.take('x', { type: 'promise', ballot: attempt.ballot, accepted: undefined })
@@ -90,7 +90,7 @@ describe('an attempt', () => {
     expect(attempt.chosen).toEqual({ value: 'v' })
   })
 
-  test('takes the value of the largest ballot that its majority accepted', () => {
+  test('proposes the value with the largest accepted ballot among the promises', () => {
     const attempt = new SynodAttempt({ attempt: 9, proposer: 'a' }, names, 'mine')
     const accepted = (number: number, value: string): void => {
       const ballot = { attempt: number, proposer: 'b' }
@@ -106,12 +106,12 @@ describe('an attempt', () => {
   })
 })
 
-describe('with four acceptors', () => {
+describe('with four acceptors:', () => {
   const four = ['w', ...names]
   const at = (attempt: number): SynodBallot => ({ attempt, proposer: 'a' })
   const ballot = at(5)
 
-  test('three are a majority, and neither phase counts what comes at another time', () => {
+  test('a proposal attempt needs three responses in each phase', () => {
     const attempt = new SynodAttempt<string | undefined>(ballot, four, 'mine')
     for (const from of four) attempt.take(from, { type: 'accepted', ballot })
     const phases = four.map((from, n) => {
@@ -128,13 +128,13 @@ describe('with four acceptors', () => {
     expect(chosen).toStrictEqual([undefined, undefined, undefined, { value: undefined }])
   })
 
-  test('an attempt gives way to the largest ballot that refused it', () => {
+  test('a proposal attempt records the largest ballot in the refusals that it receives', () => {
     const attempt = new SynodAttempt(ballot, four, 'mine')
     for (const n of [6, 8, 7]) attempt.take('x', { type: 'refuse', ballot, promised: at(n) })
     expect(attempt.refusedBy).toEqual(at(8))
   })
 
-  test('an acceptance is a promise too, a request may be repeated, and answers are ignored', () => {
+  test('an acceptor treats an acceptance as a promise, answers retries and refuses smaller ballots', () => {
     const { acceptor } = answer<string>(newAcceptor, { type: 'accept', ballot, value: 'v' })
     const accepted = { ballot, value: 'v' }
     const replies = (
@@ -178,7 +178,7 @@ function attemptOf(proposer: number, heard: readonly string[]): SynodAttempt<str
   return attempt
 }
 
-test('three proposers, three acceptors, every order of every loss: one value', () => {
+test('three competing proposers choose at most one value in every explored message order', () => {
   const first: World = { disks: names.map(() => newAcceptor), flights: [], heard: [] }
   const seen = new Set<string>()
   const chosen = new Set<string>()
@@ -219,7 +219,7 @@ function* successors(world: World): Iterable<World> {
   }
 }
 
-test('many proposers over a network that loses: whatever any learner learns is one value', () => {
+test('all proposers learn the same value over a network that loses messages', () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = createRandom(seed)
     const { ask } = acceptors()
@@ -268,7 +268,7 @@ function foundDespiteCrashes(seed: number, savesBeforeAsking: boolean): Readonly
   return found
 }
 
-test('a proposer may crash within a write where it saves its attempt before it asks', () => {
+test('a proposer survives crashes safely only if it saves its ballot number before sending requests', () => {
   const most = (savesBeforeAsking: boolean): number => {
     const seeds = Array.from({ length: 300 }, (_, at) => at + 1)
     return Math.max(...seeds.map((seed) => foundDespiteCrashes(seed, savesBeforeAsking).size))
@@ -278,7 +278,7 @@ test('a proposer may crash within a write where it saves its attempt before it a
   expect(most(false)).toBeGreaterThan(1)
 })
 
-test('ballots are in one order', () => {
+test('ballots are totally ordered by attempt and then by proposer', () => {
   const order = [undefined, [1, 'a'], [1, 'b'], [2, 'a']] as const
   const ballots = order.map((each) => each && { attempt: each[0], proposer: each[1] })
   for (const [i, a] of ballots.entries()) {

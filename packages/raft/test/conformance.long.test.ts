@@ -1,4 +1,4 @@
-// The suite that every consensus core must pass, over Raft as it comes and with other options.
+// Runs the consensus conformance suite against Raft, with default and with other options.
 import { consensusConformance } from '@quorate/conformance/consensus'
 import { describe, it } from 'vitest'
 import { raft } from '../src/index.ts'

@@ -27,7 +27,7 @@ function namesIn(folder: string, pattern: RegExp): readonly string[] {
     .flatMap((text) => [...text.matchAll(pattern)].map(([, name]) => name as string))
 }
 
-test('every mark in the sources is hit', () => {
+test('the scenarios reach every coverage mark in the sources', () => {
   const hit = new Set<string>()
   const tracer: Tracer = { enabled: true, event() {}, mark: (name) => void hit.add(name) }
   const own = namesIn('../src/', /mark\(\s*'([^']+)'/g)

@@ -1,4 +1,4 @@
-// Options are refused when the factory is made, with a code and in words.
+// Validation of the options of raft().
 import { encodeUtf8, isQuorateError } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -7,22 +7,22 @@ import { raft } from '../src/index.ts'
 import { elect } from './scenarios/scenarios.ts'
 
 test.each<[string, RaftOptions]>([
-  ['an unknown one', { electionTimeout: 5 } as RaftOptions],
-  ['a timeout that is no integer', { electionTimeoutMs: 1.5 }],
+  ['an unknown key', { electionTimeout: 5 } as RaftOptions],
+  ['a fractional election timeout', { electionTimeoutMs: 1.5 }],
   [
-    'heartbeats slower than a third of the timeout',
+    'a heartbeat interval above a third of the election timeout',
     { electionTimeoutMs: 300, heartbeatIntervalMs: 101 },
   ],
-  ['a drift over a half', { clockDriftMax: 0.6 }],
-  ['a drift that is no number', { clockDriftMax: Number.NaN }],
+  ['a clockDriftMax above 0.5', { clockDriftMax: 0.6 }],
+  ['a clockDriftMax of NaN', { clockDriftMax: Number.NaN }],
   ['a priority over 100', { priority: 101 }],
-  ['a flag that is none', { preVote: 1 as unknown as boolean }],
-  ['zones that are none', { zones: 'x' as unknown as Record<string, string> }],
+  ['a preVote that is not a boolean', { preVote: 1 as unknown as boolean }],
+  ['zones that are not an object', { zones: 'x' as unknown as Record<string, string> }],
   ['zones in a Map', { zones: new Map([['a', 'x']]) as unknown as Record<string, string> }],
-  ['a zone of something that is no member', { zones: { 'a b': 'x' } }],
-  ['no commit zone', { commitZones: 0 }],
-  ['a negative slack', { commitSlack: -1 }],
-])('refuses %s', (_what, options) => {
+  ['an invalid member id in zones', { zones: { 'a b': 'x' } }],
+  ['a commitZones of 0', { commitZones: 0 }],
+  ['a negative commitSlack', { commitSlack: -1 }],
+])('raft() refuses options with %s', (_what, options) => {
   expect(codeOf(() => raft(options))).toBe('INVALID_OPTIONS')
 })
 
@@ -36,7 +36,7 @@ function codeOf(run: () => unknown): string | undefined {
   return undefined
 }
 
-test('takes undefined for the default', () => {
+test('raft() accepts undefined as the value of an option', () => {
   expect(raft({ priority: undefined }).name).toBe('raft')
 })
 
@@ -50,7 +50,7 @@ test.each<[keyof RaftOptions, number, number]>([
   ['commitSlack', 0, 15],
   ['commitZones', 1, 31],
   ['readTimeoutMs', 1, 86_400_000],
-])('takes %s from %d to %d', (name, least, most) => {
+])('raft() accepts %s only from %d to %d', (name, least, most) => {
   const timing = { electionTimeoutMs: 86_400_000, heartbeatIntervalMs: 1 }
   const codeWith = (value: unknown): string | undefined =>
     codeOf(() => raft({ ...timing, [name]: value }))
@@ -61,18 +61,24 @@ test.each<[keyof RaftOptions, number, number]>([
   }
 })
 
-test.each([
-  { electionTimeoutMs: 299 },
-  { heartbeatIntervalMs: 334 },
-  { checkQuorum: 'false' },
-  { prevote: false },
-  { zones: null },
-  { zones: { a: 'x', b: 1 } },
-])('refuses %j beside the defaults', (options) => {
+test.each<[string, unknown]>([
+  [
+    'an election timeout shorter than three default heartbeat intervals',
+    { electionTimeoutMs: 299 },
+  ],
+  [
+    'a heartbeat interval above a third of the default election timeout',
+    { heartbeatIntervalMs: 334 },
+  ],
+  ['a checkQuorum that is not a boolean', { checkQuorum: 'false' }],
+  ['a misspelled option name', { prevote: false }],
+  ['null as the value of zones', { zones: null }],
+  ['a zone name that is not a string', { zones: { a: 'x', b: 1 } }],
+])('raft() refuses %s', (_name, options) => {
   expect(codeOf(() => raft(options as RaftOptions))).toBe('INVALID_OPTIONS')
 })
 
-test('a group keeps its zones when the caller changes the object', () => {
+test('a group keeps its zones when the caller later modifies the zones object', () => {
   const zones = { a: 'x', b: 'x', c: 'y' }
   const consensus = raft({ zones, commitZones: 2 })
   const group = new CoreCluster({ consensus, members: { voters: ['a', 'b', 'c'] } })

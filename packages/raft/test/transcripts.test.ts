@@ -1,5 +1,4 @@
-// Transcripts: commands and the whole exchange that follows, to be read in review. With
-// QUORATE_REWRITE=1 they are written anew from what really happens.
+// Compares the messages of a group with recorded transcripts. QUORATE_REWRITE=1 records them again.
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import type { Limits } from '@quorate/core'
 import { runTranscript } from '@quorate/sim'
@@ -13,7 +12,7 @@ const folder = new URL('testdata/', import.meta.url)
 
 const files = readdirSync(folder).filter((name) => name.endsWith('.txt'))
 
-test.each(files.sort())('%s', (file) => {
+test.each(files.sort())('a group behaves as recorded in the transcript %s', (file) => {
   const url = new URL(file, folder)
   const text = readFileSync(url, 'utf8')
   const happened = runTranscript(text, {

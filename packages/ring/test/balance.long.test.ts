@@ -1,4 +1,4 @@
-// How even the shares are, by exact arc lengths against exact theory: no sampling, so nothing that
+// Load balance, measured by exact arc lengths and compared with theory. Nothing is sampled, so no test
 // can fail by chance.
 import { describe, expect, it } from 'vitest'
 import { allocatedTokens, hashRing, multiProbe, shardTable } from '../src/index.ts'
@@ -16,27 +16,30 @@ describe('random tokens', () => {
     [10, 256],
     [100, 16],
     [100, 160],
-  ])('of %i members with %i points follow the law of variance', (n, virtualNodes) => {
-    let squares = 0
-    for (let set = 0; set < 20; set++) {
-      const members = Array.from({ length: n }, (_, i) => `set${set}-member${i}`)
-      const stats = hashRing({ members, virtualNodes }).stats()
-      expect(stats.expectedDeviation).toBeCloseTo(Math.sqrt((n - 1) / (n * virtualNodes + 1)), 12)
-      squares += stats.standardDeviation ** 2
-    }
-    const ratio = Math.sqrt(squares / 20) / Math.sqrt((n - 1) / (n * virtualNodes + 1))
-    expect(ratio).toBeGreaterThan(n === 3 ? 0.7 : 0.85)
-    expect(ratio).toBeLessThan(n === 3 ? 1.3 : 1.15)
-  })
+  ])(
+    'balance %i members with %i virtual nodes each as evenly as theory predicts',
+    (n, virtualNodes) => {
+      let squares = 0
+      for (let set = 0; set < 20; set++) {
+        const members = Array.from({ length: n }, (_, i) => `set${set}-member${i}`)
+        const stats = hashRing({ members, virtualNodes }).stats()
+        expect(stats.expectedDeviation).toBeCloseTo(Math.sqrt((n - 1) / (n * virtualNodes + 1)), 12)
+        squares += stats.standardDeviation ** 2
+      }
+      const ratio = Math.sqrt(squares / 20) / Math.sqrt((n - 1) / (n * virtualNodes + 1))
+      expect(ratio).toBeGreaterThan(n === 3 ? 0.7 : 0.85)
+      expect(ratio).toBeLessThan(n === 3 ? 1.3 : 1.15)
+    },
+  )
 
-  it('of members by weight have shares by weight', () => {
+  it('give members shares in proportion to their weights', () => {
     const members = Array.from({ length: 40 }, (_, i) => ({ id: `m${i}`, weight: (i % 4) + 1 }))
     const { standardDeviation, peakToMean } = hashRing({ members, virtualNodes: 200 }).stats()
     expect(standardDeviation).toBeLessThan(0.08)
     expect(peakToMean).toBeLessThan(1.25)
   })
 
-  it('give even the lightest member a point', () => {
+  it('give even a member of very low weight a share of the ring', () => {
     const ring = hashRing({ members: [{ id: 'light', weight: 0.001 }, 'heavy'], virtualNodes: 10 })
     expect(ring.ownership().get('light')).toBeGreaterThan(0)
   })
@@ -53,18 +56,21 @@ describe('allocated tokens', () => {
     [8, 1, 100],
     [4, 3, 100],
     [4, 1, 100],
-  ])('of %i points for %i replicas keep the bound at every size up to %i', (v, replicas, most) => {
-    const tokens = allocatedTokens({ replicas })
-    let ring = hashRing({ members: ['m-a', 'm-b', 'm-c'], virtualNodes: v, tokens })
-    let worst = 0
-    for (let n = 4; n <= (full ? most : Math.min(most, 60)); n++) {
-      ring = ring.with({ add: [`m${n}`] })
-      worst = Math.max(worst, (Math.max(...ring.ownership(replicas).values()) * n) / replicas)
-    }
-    expect(worst).toBeLessThanOrEqual(1 + 4 / (v * replicas))
-  })
+  ])(
+    "keep the peak load within Cassandra's bound with %i virtual nodes and a replication factor of %i",
+    (v, replicas, most) => {
+      const tokens = allocatedTokens({ replicas })
+      let ring = hashRing({ members: ['m-a', 'm-b', 'm-c'], virtualNodes: v, tokens })
+      let worst = 0
+      for (let n = 4; n <= (full ? most : Math.min(most, 60)); n++) {
+        ring = ring.with({ add: [`m${n}`] })
+        worst = Math.max(worst, (Math.max(...ring.ownership(replicas).values()) * n) / replicas)
+      }
+      expect(worst).toBeLessThanOrEqual(1 + 4 / (v * replicas))
+    },
+  )
 
-  it('of sixteen points are evener than random tokens of 160', () => {
+  it('balance the load better with 16 virtual nodes than random tokens do with 160', () => {
     const members = Array.from({ length: 40 }, (_, i) => `m${i}`)
     const tokens = allocatedTokens()
     const allocated = hashRing({ members, virtualNodes: 16, tokens }).stats()
@@ -73,7 +79,7 @@ describe('allocated tokens', () => {
     )
   })
 
-  it('respect weights', () => {
+  it('give members shares in proportion to their weights', () => {
     const tokens = allocatedTokens()
     const members = Array.from({ length: 12 }, (_, i) => ({ id: `m${i}`, weight: 1 + (i % 3) }))
     const { peakToMean } = hashRing({ members, virtualNodes: 16, tokens }).stats()
@@ -81,8 +87,8 @@ describe('allocated tokens', () => {
   })
 })
 
-describe('multi-probe', () => {
-  it('with 21 probes stays near the mean, and says so exactly', () => {
+describe('multi-probe hashing', () => {
+  it('with 21 probes keeps the peak load within 15% of the mean', () => {
     const members = Array.from({ length: 50 }, (_, i) => `m${i}`)
     const placement = multiProbe({ members })
     expect(placement.stats().peakToMean).toBeLessThan(1.15)
@@ -99,7 +105,7 @@ describe('multi-probe', () => {
 })
 
 describe('a table of shards', () => {
-  it('holds every member and every leader to one of its share, for any number of members', () => {
+  it('balances replicas and leaders to within one shard, for any number of members', () => {
     for (const n of [1, 2, 3, 4, 5, 7, 10, 16, 31, 50, 64, 100, 128]) {
       const members = Array.from({ length: n }, (_, i) => `m${i}`)
       const table = shardTable({ members, shards: Math.max(64, 4 * n) })
@@ -111,7 +117,7 @@ describe('a table of shards', () => {
     }
   })
 
-  it('gives weighted members their share rounded down or up', () => {
+  it('gives each member a number of replicas proportional to its weight, rounded down or up', () => {
     const members = Array.from({ length: 9 }, (_, i) => ({ id: `m${i}`, weight: 1 + i / 4 }))
     const total = members.reduce((sum, { weight }) => sum + weight, 0)
     const table = shardTable({ members, shards: 256 })

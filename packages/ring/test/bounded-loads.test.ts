@@ -1,4 +1,4 @@
-// Bounds on load that hold at every step, not on average.
+// Load bounds that hold after every operation, not only on average.
 import { createRandom } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import { boundedLoads, hashRing, loadTracker, rendezvous } from '../src/index.ts'
@@ -7,7 +7,7 @@ import type { LoadLease } from '../src/index.ts'
 describe('a load tracker', () => {
   const operations = process.env['RING_FULL'] === '1' ? 1_000_000 : 100_000
 
-  it(`keeps every member within its bound over ${operations} random operations`, () => {
+  it(`keeps every member within its load limit over ${operations} random operations`, () => {
     const seed = Number(process.env['RING_SEED'] ?? 20_240_229)
     const random = createRandom(seed)
     const members = Array.from({ length: 8 }, (_, i) => ({ id: `m${i}`, weight: 1 + (i % 3) }))
@@ -37,7 +37,7 @@ describe('a load tracker', () => {
     expect(tracker.total).toBe(0)
   })
 
-  it('follows the placement while no member is at the bound', () => {
+  it('chooses the owner of the key while no member has reached its load limit', () => {
     const ring = hashRing({ members: ['a', 'b', 'c'] })
     const tracker = loadTracker(ring, { epsilon: 1 })
     expect(tracker.acquire('key')!.id).toBe(ring.locate('key'))
@@ -45,8 +45,8 @@ describe('a load tracker', () => {
   })
 })
 
-describe('bounded loads', () => {
-  it('never give a member more slots than its bound, for any epsilon', () => {
+describe('placements with bounded loads', () => {
+  it('never give a member more slots than its capacity, for any epsilon', () => {
     for (const epsilon of [0.01, 0.1, 0.25, 1]) {
       for (const n of [1, 2, 5, 20]) {
         const members = Array.from({ length: n }, (_, i) => ({ id: `m${i}`, weight: 1 + (i % 2) }))
@@ -58,7 +58,7 @@ describe('bounded loads', () => {
     }
   })
 
-  it('move little when a member joins', () => {
+  it('move under 10% of the keys when a member joins 20 others', () => {
     const base = rendezvous({ members: Array.from({ length: 20 }, (_, i) => `m${i}`) })
     const before = boundedLoads(base, { epsilon: 0.25 })
     const after = before.with({ add: ['new'] })
@@ -69,7 +69,7 @@ describe('bounded loads', () => {
     expect(moved / 20_000).toBeLessThan(0.1)
   })
 
-  it('rejects bounds that are none', () => {
+  it('reject an epsilon outside the range (0, 1]', () => {
     const base = rendezvous({ members: ['a'] })
     for (const epsilon of [0, -1, 1.5, Number.NaN]) {
       const code = expect.objectContaining({ code: 'INVALID_OPTIONS' })

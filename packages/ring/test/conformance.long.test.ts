@@ -1,4 +1,4 @@
-// Every algorithm and every table against the suites that any partitioner has to pass.
+// Runs the placement and partitioner conformance suites against every algorithm and table.
 import { describe, it } from 'vitest'
 import { partitionerConformance, placementConformance } from '@quorate/conformance/partitioner'
 import type { PartitionerSubject, PlacementSubject } from '@quorate/conformance/partitioner'
@@ -55,7 +55,7 @@ const placements: readonly PlacementSubject[] = [
     supports: hashRing({ members: [] }).supports,
   },
   {
-    name: 'a ring by xxh64',
+    name: 'a ring hashed with xxh64',
     create: (members) => hashRing({ members, hash: xxh64, virtualNodes: 256 }),
     restore: (json) => hashRingFrom(json as HashRingJson, { hash: xxh64 }),
     peakToMean: 1.25,
@@ -69,42 +69,42 @@ const placements: readonly PlacementSubject[] = [
     supports: hashRing({ members: [], tokens }).supports,
   },
   {
-    name: 'rendezvous',
+    name: 'rendezvous hashing',
     create: (members) => rendezvous({ members }),
     restore: (json) => rendezvousFrom(json as RendezvousJson),
     peakToMean: 1.000001,
     supports: rendezvous({ members: [] }).supports,
   },
   {
-    name: 'jump',
+    name: 'jump hashing',
     create: (members) => jump({ members }),
     restore: (json) => jumpFrom(json as JumpJson),
     peakToMean: 1.000001,
     supports: jump({ members: [] }).supports,
   },
   {
-    name: 'memento',
+    name: 'memento hashing',
     create: (members) => memento({ members }),
     restore: (json) => mementoFrom(json as MementoJson),
     peakToMean: 1.000001,
     supports: memento({ members: [] }).supports,
   },
   {
-    name: 'maglev',
+    name: 'Maglev hashing',
     create: (members) => maglev({ members }),
     restore: (json) => maglevFrom(json as MaglevJson),
     peakToMean: 1 + 10 / 65_537,
     supports: maglev({ members: [] }).supports,
   },
   {
-    name: 'multi-probe',
+    name: 'multi-probe hashing',
     create: (members) => multiProbe({ members }),
     restore: (json) => multiProbeFrom(json as MultiProbeJson),
     peakToMean: 1.1,
     supports: multiProbe({ members: [] }).supports,
   },
   {
-    name: 'bounded loads over rendezvous',
+    name: 'rendezvous hashing with bounded loads',
     create: (members) => boundedLoads(rendezvous({ members }), { epsilon: 0.1 }),
     restore(json) {
       const { base } = json as BoundedLoadsJson
@@ -121,7 +121,7 @@ const placements: readonly PlacementSubject[] = [
     supports: ketama({ members: [] }).supports,
   },
   {
-    name: 'a table of shards asked for keys',
+    name: 'a shard table used for key lookups',
     create: (members) => shardTable({ members, shards: 1000, replicas: 1 }),
     restore: (json) => shardTableFrom(json as ShardTableJson),
     peakToMean: 1.01,
@@ -132,12 +132,12 @@ const placements: readonly PlacementSubject[] = [
 const test = { describe, it }
 
 for (const subject of placements) {
-  placementConformance({ ...subject, name: `${subject.name}, as a placement`, test })
+  placementConformance({ ...subject, name: `${subject.name}, as a placement,`, test })
 }
 
 placementConformance({
   ...placements[0]!,
-  name: 'a ring through bytes, as a placement',
+  name: 'a ring that was encoded and decoded, as a placement,',
   test,
   create: (members) => decodeRing(encodeRing(hashRing({ members }))),
   restore: (json) => decodeRing(encodeRing(hashRingFrom(json as HashRingJson) as HashRing)),
@@ -154,7 +154,7 @@ const tables: readonly PartitionerSubject[] = [
     supports,
   },
   {
-    name: 'a table of shards with hard zones',
+    name: 'a table of shards with at most one replica per zone',
     create: (members, options) => shardTable({ members, ...options, zones: 'hard' }),
     change: (table, change) => (table as ShardTable).with(change),
     peakToMean: 1.001,
@@ -163,11 +163,11 @@ const tables: readonly PartitionerSubject[] = [
 ]
 
 for (const subject of tables) {
-  partitionerConformance({ ...subject, name: `${subject.name}, as a partitioner`, test })
+  partitionerConformance({ ...subject, name: `${subject.name}, as a partitioner,`, test })
 }
 
 partitionerConformance({
-  name: 'Redis slots, as a partitioner of its own number of shards',
+  name: 'a table of Redis slots grouped into 128 shards, as a partitioner,',
   test,
   create: (members, { replicas }) => {
     const slots = redisSlots({ members, replicas })
@@ -185,7 +185,7 @@ partitionerConformance({
 
 const splits = Array.from({ length: 127 }, (_, i) => `key-${String(i).padStart(3, '0')}`)
 partitionerConformance({
-  name: 'ranges of keys, as a partitioner',
+  name: 'a range table, as a partitioner,',
   test,
   create: (members, options) => rangeTable({ members, splits, ...options }),
   change: (table, change) => (table as RangeTable).with(change),

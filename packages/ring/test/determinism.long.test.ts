@@ -1,4 +1,4 @@
-// The same answers in other processes, for members in any order, and in the vectors that we
+// Placements are identical in other processes and for any order of members, and match the test vectors that we
 // publish for other languages.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,8 +12,8 @@ import { vectors } from './answers.ts'
 const here = fileURLToPath(new URL('.', import.meta.url))
 const given = <T>(list: readonly T[]): readonly T[] => list
 
-describe('answers', () => {
-  it('are the same in three other processes, whatever the order of members', () => {
+describe('placements', () => {
+  it('are the same in three other processes, whatever the order of the members', () => {
     const folder = mkdtempSync(join(tmpdir(), 'quorate-ring-'))
     try {
       const outfile = join(folder, 'answers.mjs')
@@ -43,7 +43,7 @@ describe('answers', () => {
   })
 
   // RING_VECTORS=write writes the file anew; a change of it is a change of all users' data.
-  it('are those of vectors.json', () => {
+  it('match the test vectors published in vectors.json', () => {
     const file = join(here, '..', 'vectors.json')
     const text = `${JSON.stringify(vectors(given), null, 1)}\n`
     if (process.env['RING_VECTORS'] === 'write') writeFileSync(file, text)

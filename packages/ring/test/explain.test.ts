@@ -1,4 +1,4 @@
-// Why a key is where it is: an explanation that agrees with the answer it explains.
+// `explain()` says why a key has its owner, and must agree with the lookup methods.
 import { describe, expect, it } from 'vitest'
 import { boundedLoads, hashRing, maglev, rendezvous, shardTable } from '../src/index.ts'
 import type { Placement } from '../src/index.ts'
@@ -6,16 +6,16 @@ import type { Placement } from '../src/index.ts'
 const members = ['a', 'b', 'c', 'd', 'e', 'f'].map((id, i) => ({ id, zone: `z${i % 3}` }))
 
 const subjects: readonly (readonly [string, Placement])[] = [
-  ['ring', hashRing({ members })],
-  ['ring with tags', hashRing({ members, hashTags: true })],
-  ['table', shardTable({ members, shards: 64 })],
-  ['rendezvous', rendezvous({ members })],
-  ['maglev', maglev({ members })],
-  ['bounded loads', boundedLoads(rendezvous({ members }), { epsilon: 0.05 })],
+  ['a ring', hashRing({ members })],
+  ['a ring with hash tags', hashRing({ members, hashTags: true })],
+  ['a shard table', shardTable({ members, shards: 64 })],
+  ['a rendezvous placement', rendezvous({ members })],
+  ['a Maglev placement', maglev({ members })],
+  ['a placement with bounded loads', boundedLoads(rendezvous({ members }), { epsilon: 0.05 })],
 ]
 
-describe.each(subjects)('%s explains', (_name, placement) => {
-  it('the owner and the replicas that it gives', () => {
+describe.each(subjects)('explain() of %s', (_name, placement) => {
+  it('reports the same owner and replicas as locate() and preferenceList()', () => {
     for (let i = 0; i < 300; i++) {
       const key = `{tag-${i % 40}}key-${i}`
       const explanation = placement.explain(key, 3)
@@ -30,8 +30,8 @@ describe.each(subjects)('%s explains', (_name, placement) => {
   })
 })
 
-describe('an explanation', () => {
-  it('says which members were passed over for their zone', () => {
+describe('the result of explain()', () => {
+  it('names the members that were skipped because they share a zone', () => {
     const ring = hashRing({ members, virtualNodes: 40 })
     const passed = Array.from({ length: 50 }, (_, i) => ring.explain(`key-${i}`, 3).candidates)
       .flat()
@@ -40,7 +40,7 @@ describe('an explanation', () => {
     expect(passed.every(({ because }) => because.startsWith('shares a zone'))).toBe(true)
   })
 
-  it('says which part of the key was hashed, and the shard', () => {
+  it('reports the shard of a key and the part of the key that was hashed', () => {
     const table = shardTable({ members, shards: 64 })
     const { hashed, shard, hash } = table.explain('{user}.name')
     expect(hashed).toEqual([1, 5])
@@ -48,7 +48,7 @@ describe('an explanation', () => {
     expect(hash).toBe(table.explain('user').hash)
   })
 
-  it('has no owner to name without members', () => {
+  it('has no owner and no candidates if there are no members', () => {
     for (const placement of [
       hashRing({ members: [] }),
       shardTable({ members: [], shards: 4 }),

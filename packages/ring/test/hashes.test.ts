@@ -1,4 +1,4 @@
-// Every hash against vectors that others published, and text against bytes.
+// Every hash function matches published test vectors, and hashes a string like its UTF-8 bytes.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crc16, fnv1a, md5Ketama, murmur3, xxh32, xxh64, xxh64Digest } from '../src/index.ts'
@@ -29,7 +29,7 @@ describe('murmur3', () => {
     expect(murmur3.hash(results, 0)).toBe(0xb0f57ee3)
   })
 
-  it('reproduces single values', () => {
+  it('matches published hashes of short strings', () => {
     expect(murmur3.hash('', 0)).toBe(0)
     expect(murmur3.hash('', 1)).toBe(0x514e28b7)
     expect(murmur3.hash('', 0xffffffff)).toBe(0x81f16f39)
@@ -48,11 +48,11 @@ describe('xxh32', () => {
     [14, PRIME32, 0x6af1d1fe],
     [222, 0, 0x5bd11dbd],
     [222, PRIME32, 0x58803c5f],
-  ])('of %i bytes with seed %i', (length, seed, hash) => {
+  ])('matches the reference hash of %i bytes with seed %i', (length, seed, hash) => {
     expect(xxh32.hash(sanityBytes(length), seed)).toBe(hash)
   })
 
-  it('of text', () => {
+  it('matches the reference hashes of two strings', () => {
     expect(xxh32.hash('abc')).toBe(0x32d153ff)
     expect(xxh32.hash('Nobody inspects the spammish repetition')).toBe(0xe2293b2f)
   })
@@ -69,19 +69,19 @@ describe('xxh64', () => {
     [14, PRIME32, 0xc3bd6bf63deb6df0n],
     [222, 0, 0xb641ae8cb691c174n],
     [222, PRIME32, 0x20cb8ab7ae10c14an],
-  ])('of %i bytes with seed %i', (length, seed, hash) => {
+  ])('matches the reference hash of %i bytes with seed %i', (length, seed, hash) => {
     expect(xxh64Digest(sanityBytes(length), seed)).toBe(hash)
     expect(xxh64.hash(sanityBytes(length), seed)).toBe(Number(hash >> 32n))
   })
 
-  it('of text', () => {
+  it('matches the reference hashes of two strings', () => {
     expect(xxh64Digest('abc')).toBe(0x44bc2cf5ad770999n)
     expect(xxh64Digest('Nobody inspects the spammish repetition')).toBe(0xfbcea83c8a378bf1n)
   })
 })
 
 describe('fnv1a', () => {
-  it('reproduces the vectors of its authors', () => {
+  it('matches the test vectors published by its authors', () => {
     expect(fnv1a.hash('')).toBe(0x811c9dc5)
     expect(fnv1a.hash('a')).toBe(0xe40c292c)
     expect(fnv1a.hash('foobar')).toBe(0xbf9cf968)
@@ -107,7 +107,7 @@ describe('md5', () => {
       'd174ab98d277d9f5a5611c2c9f419d9f',
     ],
     ['1234567890'.repeat(8), '57edf4a22be3c955ac49da2e2107b67a'],
-  ])('of %j', (text, expected) => {
+  ])('matches the RFC 1321 digest of %j', (text, expected) => {
     md5(text)
     const bytes = new Uint8Array(16)
     const view = new DataView(bytes.buffer)
@@ -118,7 +118,7 @@ describe('md5', () => {
 })
 
 describe.each([murmur3, xxh32, xxh64, fnv1a, crc16, md5Ketama])('$name', (hash) => {
-  it('hashes text as its UTF-8 bytes, and a part as the part alone', () => {
+  it('hashes text identically as a string, as UTF-8 bytes and as a slice of a longer key', () => {
     const text = fc
       .string({ unit: 'binary', maxLength: 80 })
       .filter((value) => value.isWellFormed())
@@ -138,12 +138,12 @@ describe.each([murmur3, xxh32, xxh64, fnv1a, crc16, md5Ketama])('$name', (hash) 
     )
   })
 
-  it('hashes a megabyte of any script', () => {
+  it('gives a megabyte of multilingual text the same hash as its UTF-8 bytes', () => {
     const text = 'aπ漢😀'.repeat(100_000)
     expect(hash.hash(text, 7)).toBe(hash.hash(utf8.encode(text), 7))
   })
 
-  it('rejects lone surrogates and things that are not keys', () => {
+  it('rejects a key that is a number or contains a lone surrogate', () => {
     for (const key of ['\ud800', 'a\udc00b', 'x\ud83d']) {
       expect(() => hash.hash(key)).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }))
     }

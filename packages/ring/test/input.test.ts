@@ -1,4 +1,4 @@
-// What is refused, and with which code: never a wrong owner, never a silent correction.
+// Invalid input is refused with a specific error code, and is never silently corrected.
 import { describe, expect, it } from 'vitest'
 import {
   crc16,
@@ -33,24 +33,24 @@ describe.each(Object.entries(factories))('%s', (_name, make) => {
     ['an id with a space', ['a b']],
     ['an id that is not ASCII', ['é']],
     ['an id that is too long', ['a'.repeat(256)]],
-    ['an id that is no text', [{ id: 7 }]],
-    ['weight zero', [{ id: 'a', weight: 0 }]],
+    ['an id that is not a string', [{ id: 7 }]],
+    ['a weight of zero', [{ id: 'a', weight: 0 }]],
     ['a negative weight', [{ id: 'a', weight: -1 }]],
-    ['weight NaN', [{ id: 'a', weight: Number.NaN }]],
+    ['a weight of NaN', [{ id: 'a', weight: Number.NaN }]],
     ['an infinite weight', [{ id: 'a', weight: Infinity }]],
-    ['a weight that is text', [{ id: 'a', weight: '2' }]],
-    ['zones of different depth', [{ id: 'a', zone: 'x' }, 'b']],
-    ['an empty zone', [{ id: 'a', zone: [''] }]],
-    ['a zone too deep', [{ id: 'a', zone: ['1', '2', '3', '4', '5'] }]],
+    ['a weight that is a string', [{ id: 'a', weight: '2' }]],
+    ['members whose zone paths have different lengths', [{ id: 'a', zone: 'x' }, 'b']],
+    ['an empty zone name', [{ id: 'a', zone: [''] }]],
+    ['a zone path of more than four levels', [{ id: 'a', zone: ['1', '2', '3', '4', '5'] }]],
   ])('refuses %s', (_what, members) => {
     expect(() => make(members as never)).toThrow(code('INVALID_MEMBERSHIP'))
   })
 
-  it('refuses members that are no list', () => {
+  it('refuses members that are not an array', () => {
     expect(() => make('abc' as never)).toThrow(TypeError)
   })
 
-  it('refuses changes that cannot be', () => {
+  it('refuses a change with an unknown member, a duplicate member or an invalid weight', () => {
     const placement = make(['a', 'b'] as never)
     for (const change of [
       { remove: ['c'] },
@@ -65,7 +65,7 @@ describe.each(Object.entries(factories))('%s', (_name, make) => {
     }
   })
 
-  it('refuses keys that are none, and lists of no length', () => {
+  it('refuses a lookup with an invalid key or an invalid preference list length', () => {
     const placement = make(['a', 'b'] as never)
     for (const key of [undefined, null, 7, {}, [], true]) {
       expect(() => placement.locate(key as never)).toThrow(TypeError)
@@ -76,14 +76,14 @@ describe.each(Object.entries(factories))('%s', (_name, make) => {
     }
   })
 
-  it('replaces a member by one of the same id in one change', () => {
+  it('can remove and add the same id in one change', () => {
     const next = make(['a', 'b'] as never).with({ remove: ['b'], add: ['b'] })
     expect(next.members.map(({ id }) => id)).toEqual(['a', 'b'])
   })
 })
 
-describe('options', () => {
-  it('out of range are refused', () => {
+describe('invalid input', () => {
+  it('is refused if an option is out of range', () => {
     const members = ['a', 'b']
     for (const wrong of [0, -1, 1.5, Number.NaN, 1e9]) {
       expect(() => hashRing({ members, virtualNodes: wrong })).toThrow(code('INVALID_OPTIONS'))
@@ -105,7 +105,7 @@ describe('options', () => {
     expect(() => hashRing({ members, zones: 'medium' as never })).toThrow(code('INVALID_OPTIONS'))
   })
 
-  it('beyond the limits are refused', () => {
+  it('is refused with LIMIT_EXCEEDED if there are too many members or virtual nodes', () => {
     const many = Array.from({ length: 65_536 }, (_, i) => `m${i}`)
     expect(() => rendezvous({ members: many })).toThrow(code('LIMIT_EXCEEDED'))
     expect(() => shardTable({ members: many.slice(0, 1025) })).toThrow(code('LIMIT_EXCEEDED'))
@@ -113,7 +113,7 @@ describe('options', () => {
     expect(() => hashRing({ members: heavy })).toThrow(code('LIMIT_EXCEEDED'))
   })
 
-  it('that an algorithm does not have are refused', () => {
+  it('is refused if it asks for a weight or a removal that the algorithm does not support', () => {
     const members = ['a', { id: 'b', weight: 2 }]
     for (const make of [jump, memento, multiProbe]) {
       expect(() => make({ members })).toThrow(code('INVALID_MEMBERSHIP'))
@@ -131,7 +131,7 @@ describe('options', () => {
     expect(() => ketama({ members: tiny })).toThrow(code('INVALID_MEMBERSHIP'))
   })
 
-  it('of a ring ask for members and arcs that exist', () => {
+  it('is refused by ranges() if it names an unknown member', () => {
     const ring = hashRing({ members: ['a'] })
     expect(() => ring.ranges('b')).toThrow(code('INVALID_ARGUMENT'))
     expect(ring.ranges('a')).toHaveLength(1)

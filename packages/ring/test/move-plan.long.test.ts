@@ -1,4 +1,4 @@
-// Plans of moves: that they are the least there can be, and can be carried out step by step.
+// Move plans contain the minimum number of moves, and can be carried out in batches.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { diff, hashRing, redisSlots, shardTable, shardTableFrom } from '../src/index.ts'
@@ -45,8 +45,8 @@ const countMoved = (before: ShardTable, after: ShardTable): number =>
     0,
   )
 
-describe('a plan between two tables', () => {
-  it('moves what the certificate says, and needlessly nothing, for any change of any members', () => {
+describe('a move plan between two shard tables', () => {
+  it('contains no needless replica move, for any membership change', () => {
     fc.assert(
       fc.property(
         world.chain((w) =>
@@ -80,7 +80,7 @@ describe('a plan between two tables', () => {
     )
   })
 
-  it('leaves every member within one of its share, whatever it was before', () => {
+  it('leaves every member within one shard of its fair share after a removal', () => {
     fc.assert(
       fc.property(world, fc.integer({ min: 0, max: 8 }), (w, pick) => {
         const table = tableOf(w).with({ remove: [w.members[pick % w.members.length]!.id] })
@@ -94,7 +94,7 @@ describe('a plan between two tables', () => {
     )
   })
 
-  it('is the best of all tables, by trying them all', () => {
+  it('moves the minimum number of replicas, as confirmed by an exhaustive search', () => {
     const small = fc.record({
       before: fc.integer({ min: 1, max: 4 }),
       after: fc.integer({ min: 1, max: 4 }),
@@ -124,7 +124,7 @@ describe('a plan between two tables', () => {
     )
   })
 
-  it('has batches that keep to the limits and whose every step is safe', () => {
+  it('splits into batches that never leave a shard with too few replicas', () => {
     fc.assert(
       fc.property(
         world,
@@ -171,7 +171,7 @@ describe('a plan between two tables', () => {
     )
   })
 
-  it('is honest about a table that moved more than it had to', () => {
+  it('reports needless moves if the new table moved more than necessary', () => {
     const before = shardTable({ members: ['a', 'b', 'c', 'd'], shards: 64, replicas: 2 })
     const json = before.toJSON()
     const shifted = json.owners.map((row) => row.map((owner) => (owner + 1) % 4))
@@ -182,7 +182,7 @@ describe('a plan between two tables', () => {
     expect(certificate.needless).toBe(certificate.moved)
   })
 
-  it('has the figures that arithmetic gives', () => {
+  it('moves exactly a fair share of the replicas when one member joins', () => {
     const grow = (n: number, shards: number): number => {
       const members = Array.from({ length: n }, (_, i) => `m${String(i).padStart(2, '0')}`)
       const table = shardTable({ members, shards })
@@ -196,7 +196,7 @@ describe('a plan between two tables', () => {
     expect(grow(12, 1024)).toBe(Math.floor((1024 * 3) / 13))
   })
 
-  it('hands leadership only to replicas, first of all to those that have the data', () => {
+  it('mostly gives leadership to replicas that already have the data', () => {
     const before = shardTable({ members: ['a', 'b', 'c', 'd', 'e'], shards: 128 })
     const after = before.with({ remove: ['c'] })
     const plan = diff(before, after)
@@ -208,13 +208,13 @@ describe('a plan between two tables', () => {
     expect(fresh.length).toBeLessThanOrEqual(plan.leaders.length / 2)
   })
 
-  it('plans 16,384 Redis slots', () => {
+  it('moves no replica needlessly among 16,384 Redis slots', () => {
     const before = redisSlots({ members: ['a', 'b', 'c'], replicas: 2 })
     const { certificate } = diff(before, before.with({ add: ['d'] }))
     expect(certificate).toMatchObject({ moved: 8192, needless: 0 })
   })
 
-  it('refuses to compare what does not compare', () => {
+  it('cannot be computed for placements of different kinds or shard counts', () => {
     const table = shardTable({ members: ['a'], shards: 8 })
     const other = shardTable({ members: ['a'], shards: 9 })
     const ring = hashRing({ members: ['a'] })

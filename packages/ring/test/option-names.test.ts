@@ -18,12 +18,12 @@ const factories = [
 describe.each(factories)('%s', (name) => {
   const create = (options: object) => ({ ...ring })[name]({ members, ...options })
 
-  it('refuses a misspelt option, and names the intended one', () => {
+  it('refuses a misspelt option and suggests the correct name', () => {
     expect(() => create({ verison: 2 })).toThrow('is "version" meant?')
     expect(() => create({ members: [{ id: 'a', wieght: 2 }] })).toThrow('is "weight" meant?')
   })
 
-  it('refuses an unknown option, but not the further properties of a member', () => {
+  it('refuses an unknown option, but accepts extra properties on a member', () => {
     const described = members.map((id) => ({ id, url: `redis://${id}` }))
     expect(create({ members: described }).fingerprint).toBe(
       create({ strictOptions: true }).fingerprint,
@@ -32,7 +32,7 @@ describe.each(factories)('%s', (name) => {
     expect(() => create({ strictOptions: false })).toThrow('no longer supported')
   })
 
-  it('refuses a malformed change with the remedy', () => {
+  it('refuses a malformed membership change and suggests a correction', () => {
     const placement = create({})
     const change = (given: unknown) => () => placement.with(given as never)
     expect(change({ add: 'redis4' })).toThrow('write ["redis4"]')
@@ -43,13 +43,13 @@ describe.each(factories)('%s', (name) => {
   })
 })
 
-it.each<[object, string]>([
-  [{ vnodes: 40 }, 'virtualNodes'],
-  [{ hashtags: true }, 'hashTags'],
-  [{ shard: 16 }, 'shards'],
-  [{ shards: 16, replica: 1 }, 'replicas'],
-  [{ shards: 16, replication_factor: 1 }, 'replicas'],
-])('hashRing refuses %j and suggests %s', (options, nearest) => {
+it.each<[string, string, object]>([
+  ['vnodes', 'virtualNodes', { vnodes: 40 }],
+  ['hashtags', 'hashTags', { hashtags: true }],
+  ['shard', 'shards', { shard: 16 }],
+  ['replica', 'replicas', { shards: 16, replica: 1 }],
+  ['replication_factor', 'replicas', { shards: 16, replication_factor: 1 }],
+])('hashRing refuses the unknown option "%s" and suggests "%s"', (_, nearest, options) => {
   expect(() => ring.hashRing({ members, ...options })).toThrow(
     expect.objectContaining({
       code: 'INVALID_OPTIONS',
@@ -59,7 +59,7 @@ it.each<[object, string]>([
   )
 })
 
-it('refuses a string in place of a list of keys or members', () => {
+it('a string is refused where a list of keys or members is expected', () => {
   const placement = ring.hashRing({ members })
   const text = 'ab' as never
   expect(() => ring.rangeTable({ members, splits: text })).toThrow('write ["ab"]')
@@ -76,7 +76,7 @@ it('the functions that take a placement refuse misspelt options', () => {
   expect(() => ring.ringSvg(placement, options)).toThrow('is "title" meant?')
 })
 
-it('a table without members equals one with an empty list, but a ring needs its members', () => {
+it('the members option may be omitted for a table, but not for a ring', () => {
   const none = { members: [] }
   expect(ring.hashRing({ shards: 8 }).toJSON()).toEqual(
     ring.hashRing({ ...none, shards: 8 }).toJSON(),
@@ -88,7 +88,7 @@ it('a table without members equals one with an empty list, but a ring needs its 
   expect(() => ring.hashRing({} as never)).toThrow('members must be an array')
 })
 
-it('an error names the mistake in a list of members, a weight or a comparison', () => {
+it('the error messages for common mistakes in arguments explain what is wrong', () => {
   expect(() => ring.hashRing(members as never)).toThrow('takes options such as { members:')
   expect(() => ring.hashRing({ members: [{ id: 'a', weight: '2' as never }] })).toThrow('got "2"')
   const placement = ring.rendezvous({ members }) as never

@@ -41,8 +41,8 @@ const algorithms: readonly (readonly [string, Make, Restore, object])[] = [
   ['ketama', ({ hash: _hash, ...o }) => ring.ketama(o), ring.ketamaFrom, {}],
 ]
 
-describe.each(algorithms)('%s', (kind, make, restore, own) => {
-  it('keeps its options through a change and a restore', () => {
+describe.each(algorithms)('a %s placement', (kind, make, restore, own) => {
+  it('keeps its options after a membership change and after a restore from JSON', () => {
     const hash = ring.xxh32
     const first = make({ members: zoned.slice(0, 5), zones: 'hard', version: 7, hash })
     const next = first.with({ add: zoned.slice(5) })
@@ -54,7 +54,7 @@ describe.each(algorithms)('%s', (kind, make, restore, own) => {
     expect([owners(back), back.fingerprint]).toEqual([owners(next), next.fingerprint])
   })
 
-  it('lets replicas share zones by default, as few as possible', () => {
+  it('by default places two replicas in one zone only after every zone has a replica', () => {
     const placement = make({ members: zoned })
     for (const key of keys) {
       const list = placement.preferenceList(key, 9)
@@ -62,7 +62,7 @@ describe.each(algorithms)('%s', (kind, make, restore, own) => {
     }
   })
 
-  it('has a fingerprint of its content, whatever its version', () => {
+  it('has a fingerprint that depends on its content but not on its version', () => {
     const prints = [
       {},
       { version: 9 },
@@ -73,37 +73,40 @@ describe.each(algorithms)('%s', (kind, make, restore, own) => {
     expect(prints[0]).toMatch(/^[0-9a-f]{16}$/)
   })
 
-  it('is not restored from another kind or format, or with another hash', () => {
+  it('refuses to restore JSON with another kind, format or hash', () => {
     const json = make({ members: zoned }).toJSON()
     for (const wrong of [{ kind: 'other' }, { format: 2 }, { hash: 'xxh32' }]) {
       expect(() => restore(stored({ ...json, ...wrong }))).toThrow(code('MALFORMED'))
     }
   })
 
-  it('refuses a version or a zone rule that is none', () => {
+  it('refuses an invalid version or zone rule', () => {
     for (const wrong of [{ version: 0 }, { zones: ['hard', 'firm'] as never }]) {
       expect(() => make({ members: zoned, ...wrong })).toThrow(code('INVALID_OPTIONS'))
     }
   })
 })
 
-it.each(algorithms.slice(0, -1))('%s places keys by the given hash', (_kind, make) => {
-  // It hashes as murmur3 does, except that all keys are the first.
-  const hash: ring.KeyHash = {
-    name: 'first',
-    bits: 32,
-    hash: (key) => ring.murmur3.hash(keys.includes(key as string) ? 'key-0' : key),
-  }
-  const placement = make({ members: zoned, hash })
-  const list = make({ members: zoned }).preferenceList('key-0', 3)
-  expect(placement.hash).toMatch(/^first/)
-  for (const key of keys) {
-    expect([placement.locate(key), placement.preferenceList(key, 3)]).toEqual([list[0], list])
-  }
-  expect(() => make({ members: zoned, hash: ring.crc16 })).toThrow(code('INVALID_OPTIONS'))
-})
+it.each(algorithms.slice(0, -1))(
+  'a %s placement hashes keys with a custom hash function if one is given',
+  (_kind, make) => {
+    // It hashes as murmur3 does, except that all keys are the first.
+    const hash: ring.KeyHash = {
+      name: 'first',
+      bits: 32,
+      hash: (key) => ring.murmur3.hash(keys.includes(key as string) ? 'key-0' : key),
+    }
+    const placement = make({ members: zoned, hash })
+    const list = make({ members: zoned }).preferenceList('key-0', 3)
+    expect(placement.hash).toMatch(/^first/)
+    for (const key of keys) {
+      expect([placement.locate(key), placement.preferenceList(key, 3)]).toEqual([list[0], list])
+    }
+    expect(() => make({ members: zoned, hash: ring.crc16 })).toThrow(code('INVALID_OPTIONS'))
+  },
+)
 
-it('has the documented defaults', () => {
+it('every placement algorithm has the documented default options', () => {
   const members = ['a']
   const common = { version: 1, members: [{ id: 'a', weight: 1, zone: [] }] }
   const soft = { ...common, zones: 'soft' }
@@ -127,25 +130,33 @@ it('has the documented defaults', () => {
   expect(ring.allocatedTokens().name).toBe('allocated/1')
 })
 
-describe('the range of', () => {
+describe('valid ranges:', () => {
   const members: string[] = []
   const empty = ring.jump({ members })
 
   it.each<[string, number, (value: number) => unknown]>([
-    ['shards', 65_536, (shards) => ring.hashRing({ members, shards })],
-    ['replicas', 64, (replicas) => ring.shardTable({ members, replicas })],
-    ['ranges', 65_536, (shards) => ring.rangeTable({ members, shards })],
-    ['replicas of ranges', 64, (replicas) => ring.rangeTable({ members, replicas })],
-    ['virtualNodes', 65_536, (virtualNodes) => ring.hashRing({ members, virtualNodes })],
-    ['probes', 256, (probes) => ring.multiProbe({ members, probes })],
-    ['slots', 65_536, (slots) => ring.boundedLoads(empty, { slots })],
-    ['replicas of tokens', 64, (replicas) => ring.allocatedTokens({ replicas })],
-  ])('%s is 1 to %i', (_name, most, make) => {
+    ['the shards option of hashRing', 65_536, (shards) => ring.hashRing({ members, shards })],
+    ['the replicas option of shardTable', 64, (replicas) => ring.shardTable({ members, replicas })],
+    ['the shards option of rangeTable', 65_536, (shards) => ring.rangeTable({ members, shards })],
+    ['the replicas option of rangeTable', 64, (replicas) => ring.rangeTable({ members, replicas })],
+    [
+      'the virtualNodes option of hashRing',
+      65_536,
+      (virtualNodes) => ring.hashRing({ members, virtualNodes }),
+    ],
+    ['the probes option of multiProbe', 256, (probes) => ring.multiProbe({ members, probes })],
+    ['the slots option of boundedLoads', 65_536, (slots) => ring.boundedLoads(empty, { slots })],
+    [
+      'the replicas option of allocatedTokens',
+      64,
+      (replicas) => ring.allocatedTokens({ replicas }),
+    ],
+  ])('%s accepts only values from 1 to %i', (_name, most, make) => {
     for (const value of [1, most]) make(value)
     for (const value of [0, most + 1]) expect(() => make(value)).toThrow(code('INVALID_OPTIONS'))
   })
 
-  it('tableSize is the primes from the number of members to 5,000,011', () => {
+  it('the tableSize option of maglev accepts only primes from the member count up to 5,000,011', () => {
     expect(
       [...ring.maglev({ members: names(3), tableSize: 3 }).table].sort((a, b) => a - b),
     ).toEqual([0, 1, 2])
@@ -155,7 +166,7 @@ describe('the range of', () => {
     }
   })
 
-  it('ids, weights and zones includes its ends', () => {
+  it('ids, weights and zones are accepted at their documented limits', () => {
     const zone = ['1', '2', '3', '4']
     const given = [
       { id: '!'.repeat(255), weight: 0.000001, zone },
@@ -169,14 +180,17 @@ describe('the range of', () => {
     }
   })
 
-  it.each([ring.shardTable, ring.rangeTable])('members of a table ends at 1,024', (make) => {
+  it.each([
+    ['shard table', ring.shardTable],
+    ['range table', ring.rangeTable],
+  ] as const)('a %s accepts at most 1,024 members', (_name, make) => {
     const full = make({ members: names(1_024), shards: 1, replicas: 1 })
     expect(() => full.with({ add: ['more'] })).toThrow(code('LIMIT_EXCEEDED'))
     expect(() => make({ members: names(1_025) })).toThrow(code('LIMIT_EXCEEDED'))
   })
 })
 
-it('a change removes, then reweighs, then adds; a new weight keeps the zone', () => {
+it('a membership change applies removals, then new weights, then additions', () => {
   const before = ring.rendezvous({ members: zoned.slice(0, 2) })
   const after = before.with({ remove: ['x1'], reweight: { x2: 3 }, add: [{ id: 'x1', zone: 'y' }] })
   expect(after.members).toEqual([
@@ -191,11 +205,15 @@ it('a change removes, then reweighs, then adds; a new weight keeps the zone', ()
   }
 })
 
-it.each<[ring.ZoneRule[], number]>([
-  [['hard'], 2],
-  [['soft', 'hard'], 3],
-  [['soft'], 4],
-])('the rules %j leave %i replicas; equal racks of two regions are different', (zones, count) => {
+it.each<[string, ring.ZoneRule[], number]>([
+  ['a hard zone rule for regions allows only one replica per region', ['hard'], 2],
+  [
+    'a hard zone rule for racks allows only one replica per rack, but several per region',
+    ['soft', 'hard'],
+    3,
+  ],
+  ['a soft zone rule allows several replicas in the same region and rack', ['soft'], 4],
+])('%s', (_title, zones, count) => {
   const paths = ['eu/1', 'eu/1', 'eu/2', 'us/1']
   const members = paths.map((path, i) => ({ id: `m${i}`, zone: path.split('/') }))
   const table = ring.shardTable({ members, zones, shards: 4, replicas: 4 })
@@ -210,15 +228,15 @@ it.each<[ring.ZoneRule[], number]>([
   expect(lists.map(({ length }) => length)).toEqual(lists.map(() => count))
 })
 
-describe('hash tags', () => {
+describe('hash tags:', () => {
   it.each([
-    ['{a}b', 'a'],
-    ['x{a}{b}', 'a'],
-    ['}{{a}}', '{a'],
-    ['é{€}', '€'],
-    ['{}{a}', '{}{a}'],
-    ['{a', '{a'],
-  ])('of %s: %s, as text and as bytes, where they are on', (key, tag) => {
+    ['only the text between the braces of a key is hashed', '{a}b', 'a'],
+    ['only the first of two tags is hashed', 'x{a}{b}', 'a'],
+    ['a tag runs from the first opening brace to the next closing brace', '}{{a}}', '{a'],
+    ['a tag is found in a key with non-ASCII characters', 'é{€}', '€'],
+    ['the whole key is hashed if its first tag is empty', '{}{a}', '{}{a}'],
+    ['the whole key is hashed if the closing brace is missing', '{a', '{a'],
+  ])('if enabled, %s', (_rule, key, tag) => {
     expect(ring.hashTag(key)).toBe(tag)
     for (const hashTags of [true, false]) {
       const hash = ring.murmur3.hash(hashTags ? tag : key)
@@ -241,7 +259,7 @@ describe('hash tags', () => {
     }
   })
 
-  it('make each shard a range of Redis slots with their hash, and each slot a shard in their table', () => {
+  it('redisSlotHash and redisSlots map keys with and without a tag by their Redis slot', () => {
     const table = ring.hashRing({ members: [], shards: 16, hash: ring.redisSlotHash })
     const slots = ring.redisSlotsFrom(ring.redisSlots({ members: [], version: 4 }).toJSON())
     for (const key of [...keys, '{key-1}x']) {
@@ -253,10 +271,10 @@ describe('hash tags', () => {
   })
 })
 
-describe('bounded loads', () => {
+describe('placements with bounded loads', () => {
   const weighted = [{ id: 'a' }, { id: 'b', weight: 3 }]
 
-  it('have capacities by epsilon, slots and weight, and are restored only over their base', () => {
+  it('derive the capacity of each member from epsilon, the slot count and its weight', () => {
     const base = ring.rendezvous({ members: weighted, version: 5 })
     const made = ring.boundedLoads(base, { epsilon: 0.5, slots: 10 })
     const bounded = ring.boundedLoadsFrom(stored(made), base)
@@ -265,22 +283,25 @@ describe('bounded loads', () => {
     expect(() => ring.boundedLoadsFrom(stored(made), base.with({}))).toThrow(code('MALFORMED'))
   })
 
-  it.each(['soft', 'hard'] as const)('keep %s zones where a slot has overflowed', (zones) => {
-    const base = ring.hashRing({ members: zoned, zones, virtualNodes: 1 })
-    const bounded = ring.boundedLoads(base, { epsilon: 0.01, slots: 60 })
-    const twice = ring.boundedLoads(bounded, { epsilon: 0.01, slots: 12 })
-    for (const key of keys) {
-      const list = bounded.preferenceList(key, 9)
-      expect(list).toHaveLength(zones === 'hard' ? 3 : 6)
-      expect(zonesOf(twice.preferenceList(key, 9))).toBe(zonesOf(list))
-      expect([list[0], zonesOf(list.slice(0, 3))]).toEqual([bounded.locate(key), 'xyz'])
-      expect(bounded.preferenceList(key, 2)).toEqual(list.slice(0, 2))
-      const taken = bounded.explain(key).candidates.filter((candidate) => candidate.taken)
-      expect(taken.map(({ id }) => id).sort()).toEqual(list.slice(0, 3).sort())
-    }
-  })
+  it.each(['soft', 'hard'] as const)(
+    'respect the %s zone rule when a slot overflows from a full member',
+    (zones) => {
+      const base = ring.hashRing({ members: zoned, zones, virtualNodes: 1 })
+      const bounded = ring.boundedLoads(base, { epsilon: 0.01, slots: 60 })
+      const twice = ring.boundedLoads(bounded, { epsilon: 0.01, slots: 12 })
+      for (const key of keys) {
+        const list = bounded.preferenceList(key, 9)
+        expect(list).toHaveLength(zones === 'hard' ? 3 : 6)
+        expect(zonesOf(twice.preferenceList(key, 9))).toBe(zonesOf(list))
+        expect([list[0], zonesOf(list.slice(0, 3))]).toEqual([bounded.locate(key), 'xyz'])
+        expect(bounded.preferenceList(key, 2)).toEqual(list.slice(0, 2))
+        const taken = bounded.explain(key).candidates.filter((candidate) => candidate.taken)
+        expect(taken.map(({ id }) => id).sort()).toEqual(list.slice(0, 3).sort())
+      }
+    },
+  )
 
-  it('hold where hard zones leave only one member in the order of a key', () => {
+  it('stay within the load limit even if all members share one zone under the hard zone rule', () => {
     const members = names(6).map((id) => ({ id, zone: 'x' }))
     const base = ring.hashRing({ members, zones: 'hard', virtualNodes: 1 })
     expect(ring.boundedLoads(base, { epsilon: 0.01, slots: 60 }).stats().peakToMean).toBeCloseTo(
@@ -291,16 +312,16 @@ describe('bounded loads', () => {
     expect(Math.max(...names(6).map((id) => tracker.load(id)))).toBe(11)
   })
 
-  it('promise no more than the placement underneath', () => {
+  it('report the features of the base placement, except for minimal movement', () => {
     const { supports } = ring.boundedLoads(ring.jump({ members: [] }))
     expect(supports).toEqual({ ...ring.jump({ members: [] }).supports, minimalMovement: false })
   })
 
   it.each([
-    [undefined, 13],
-    [0.1, 11],
-    [1, 20],
-  ])('of a tracker with epsilon %s leave %i of 40 requests at the owner', (epsilon, load) => {
+    [13, 'the default epsilon', undefined],
+    [11, 'an epsilon of 0.1', 0.1],
+    [20, 'an epsilon of 1', 1],
+  ])('send only %i of 40 requests for a hot key to its owner with %s', (load, _label, epsilon) => {
     const placement = ring.rendezvous({ members: names(4) })
     const tracker = ring.loadTracker(placement, { epsilon })
     const leases = Array.from({ length: 40 }, () => tracker.acquire('hot')!)
@@ -315,7 +336,7 @@ describe('a table of ranges', () => {
   const options = { members: names(3), splits: ['m', 'd', 't'], shards: 5, replicas: 2, version: 3 }
   const table = ring.rangeTable(options)
 
-  it('numbers its splits in the order of keys, and gives a new range the lowest free id', () => {
+  it('gives a new range the lowest free id', () => {
     const merged = table.place('d', table.rangeOf('m').owners).merge('d')
     const again = merged.split('x').split('a')
     const shards = [table, merged, again].map(({ ranges }) => ranges.map(({ shard }) => shard))
@@ -332,7 +353,7 @@ describe('a table of ranges', () => {
     expect(() => ring.rangeTable({ ...options, shards: 3 })).toThrow(code('LIMIT_EXCEEDED'))
   })
 
-  it('places a range on as many members as it has, and merges whatever their order', () => {
+  it('merges two ranges only if they have the same owners', () => {
     for (const wrong of [['m0'], names(3), ['m0', 'm1', 'm1']]) {
       expect(() => table.place('a', wrong)).toThrow(code('INVALID_ARGUMENT'))
     }
@@ -344,7 +365,7 @@ describe('a table of ranges', () => {
     )
   })
 
-  it('does not change with the buffers that its keys came in', () => {
+  it('is not affected when the caller modifies the buffers of its split keys', () => {
     const [first, second] = [Buffer.from('d'), Buffer.from('m')]
     const split = ring.rangeTable({ members: [], splits: [first] }).split(second)
     for (const buffer of [first, second]) buffer.fill('z')
@@ -356,7 +377,7 @@ describe('a table of ranges', () => {
     ['another format', { format: 2 as never }],
     ['no range for the first keys', { ranges: [[0, '61', [0]]] }],
     [
-      'two ranges with one start',
+      'two ranges with the same start key',
       {
         ranges: [
           [0, '', [0]],
@@ -365,7 +386,7 @@ describe('a table of ranges', () => {
       },
     ],
     [
-      'two ranges with one id',
+      'two ranges with the same id',
       {
         ranges: [
           [0, '', [0]],
@@ -373,9 +394,9 @@ describe('a table of ranges', () => {
         ],
       },
     ],
-    ['an id beyond its shards', { ranges: [[5, '', [0]]] }],
+    ['a range id beyond the shard count', { ranges: [[5, '', [0]]] }],
     [
-      'rows of different lengths',
+      'ranges with different numbers of replicas',
       {
         ranges: [
           [0, '', [0]],
@@ -384,9 +405,9 @@ describe('a table of ranges', () => {
       },
     ],
     ['too many replicas', { ranges: [[0, '', [0, 1, 2]]] }],
-    ['a replica twice', { ranges: [[0, '', [1, 1]]] }],
-    ['a replica without a member', { ranges: [[0, '', [3]]] }],
-  ])('is not restored with %s', (_what, wrong) => {
+    ['a duplicate replica', { ranges: [[0, '', [1, 1]]] }],
+    ['a replica on an unknown member', { ranges: [[0, '', [3]]] }],
+  ])('refuses to restore JSON with %s', (_what, wrong) => {
     expect(() => ring.rangeTableFrom({ ...table.toJSON(), ...wrong })).toThrow(code('MALFORMED'))
   })
 })

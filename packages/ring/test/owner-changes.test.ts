@@ -32,7 +32,7 @@ const history = fc.record({
   }),
 })
 
-it('changes at most 1.2 times the necessary owners, or one more, and moves no needless replica', () => {
+it('a membership change reassigns at most 20% more shards than necessary, or one more if that is greater', () => {
   fc.assert(
     fc.property(history, ({ weights, shards, replicas, steps }) => {
       const members = ids(weights.length).map((id, at) => ({ id, weight: weights[at] }))
@@ -58,7 +58,7 @@ it('changes at most 1.2 times the necessary owners, or one more, and moves no ne
   )
 })
 
-it('changes more owners where fewer would need more replica moves', () => {
+it('a membership change gives extra shards a new owner if that avoids moving replicas', () => {
   const weights = [3, 1, 1, 1, 0.5, 1, 1, 3, 2, 1, 2]
   const members = ids(weights.length).map((id, at) => ({ id, weight: weights[at] }))
   const before = shardTable({ members, shards: 64, replicas: 2 })
@@ -70,7 +70,7 @@ it('changes more owners where fewer would need more replica moves', () => {
   expect(ownerChanges).toEqual({ changed: 5, lowerBound: 2 })
 })
 
-it('reports the owner changes and their lower bound in the plan', () => {
+it('a move plan reports how many shards change their owner, and the minimum possible number', () => {
   const before = shardTable({ members: ['a', 'b', 'c'] })
   const changes = (change: MembershipChange) => diff(before, before.with(change)).ownerChanges
   expect(changes({ add: ['d'] })).toEqual({ changed: 64, lowerBound: 64 })
@@ -79,7 +79,7 @@ it('reports the owner changes and their lower bound in the plan', () => {
   expect(changes({ remove: ['a', 'b', 'c'] })).toEqual({ changed: 256, lowerBound: 256 })
 })
 
-it('keeps the owners of a table with three zones', () => {
+it('a membership change across three zones reassigns at most 1.2 times the minimum number of shards', () => {
   const before = shardTable({ members: ids(9).map((id, at) => ({ id, zone: `z${at % 3}` })) })
   for (const change of [
     { add: [{ id: 'n', zone: 'z0' }] },
@@ -93,14 +93,14 @@ it('keeps the owners of a table with three zones', () => {
   }
 })
 
-it('keeps the owners of sorted ranges', () => {
+it('a range table reassigns only the minimum number of ranges when a member joins', () => {
   const before = rangeTable({ members: ids(3), splits: ids(23) })
   const after = before.with({ add: ['n'] })
   const changed = ids(24).filter((_, shard) => before.owners(shard)[0] !== after.owners(shard)[0])
   expect(changed).toHaveLength(6)
 })
 
-it('repeats the changes of release 0.3.0 with keepOwners: false', () => {
+it('with keepOwners: false, membership changes give the same table as in release 0.3.0', () => {
   const table = shardTable({ members: ids(5) })
     .with({ add: ['n'], keepOwners: false })
     .with({ remove: ['m1'], reweight: { m2: 2 }, keepOwners: false })
@@ -128,7 +128,7 @@ it.each([
     '6f999d732b04d9a1',
   ],
 ])(
-  'changes a table of %s as 0.4.0 did, or with keepOwners: false as 0.3.0 did',
+  'a membership change in a table of %s gives the same result as in earlier releases',
   (_, create, earlier, later) => {
     const changed = (keepOwners?: boolean): string =>
       create()

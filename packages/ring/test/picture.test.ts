@@ -1,4 +1,4 @@
-// The picture: all arcs, true to their shares, and safe to put into a page.
+// The SVG picture of a ring shows all arcs at their true size, and is safe to embed in a page.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
@@ -20,21 +20,21 @@ describe('ringSvg', () => {
     expect(total).toBeCloseTo(100, 0)
   })
 
-  it('draws a table as equal arcs of its leaders', () => {
+  it('draws a shard table as one equal arc per shard', () => {
     const svg = ringSvg(hashRing({ members: ['a', 'b'], shards: 16 }), { legend: false })
     expect(count(svg, /<path d="M [^"]+Z"/g)).toBe(16)
     expect(count(svg, /: 6\.25 %/g)).toBe(16)
     expect(count(svg, /<rect/g)).toBe(0)
   })
 
-  it('draws one owner as a full circle and none as nothing', () => {
+  it('draws a single member as a full circle, and an empty ring without arcs', () => {
     expect(count(ringSvg(hashRing({ members: ['a'] })), /<circle/g)).toBe(1)
     const none = ringSvg(hashRing({ members: [] }))
     expect(none).toContain('empty')
     expect(count(none, /<path/g)).toBe(0)
   })
 
-  it('marks positions, paints as told, and escapes what it is given', () => {
+  it('escapes the text of titles, labels, colors and member ids', () => {
     const ring = hashRing({ members: ['<a>', '"b"&'], virtualNodes: 2 })
     const svg = ringSvg(ring, {
       title: '<script>',
@@ -50,7 +50,7 @@ describe('ringSvg', () => {
     expect(svg).not.toContain('<script>')
   })
 
-  it('is the same text for the same ring', () => {
+  it('returns the same well-formed SVG for the same ring', () => {
     const svg = (): string => ringSvg(hashRing({ members: ['x', 'y', 'z'], virtualNodes: 3 }))
     expect(svg()).toBe(svg())
     // Well-formed: every element that opens also closes.
@@ -65,7 +65,7 @@ describe('ringSvg', () => {
   })
 
   // RING_VECTORS=write draws it anew.
-  it('is what the README shows', () => {
+  it('reproduces the picture in the README', () => {
     const file = fileURLToPath(new URL('../ring.svg', import.meta.url))
     const ring = hashRing({
       members: ['ada', 'grace', { id: 'edsger', weight: 2 }],

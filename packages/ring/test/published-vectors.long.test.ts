@@ -1,4 +1,4 @@
-// Answers that other systems published, reproduced bit for bit: data, with where it is from.
+// Test vectors published by other systems, reproduced exactly. Each test names its source.
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import {
@@ -14,7 +14,7 @@ import {
 
 const halves = (key: bigint): [number, number] => [Number(key >> 32n), Number(key & 0xffffffffn)]
 
-describe('jump', () => {
+describe('jump consistent hash', () => {
   // From the tests of dgryski/go-jump (MIT), made there with the reference code of the paper:
   // the buckets of one key among 1, 2, 3, ... buckets.
   it.each([
@@ -22,13 +22,13 @@ describe('jump', () => {
     [0xdeadbeefn, [0, 1, 2, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 16, 16, 16]],
     [0x0ddc0ffeebadf00dn, [0, 1, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 15, 15, 15, 15]],
     [0n, Array.from({ length: 20 }, () => 0)],
-  ])('of key %d', (key, buckets) => {
+  ])('matches the reference buckets of key %d', (key, buckets) => {
     const [high, low] = halves(key)
     expect(buckets.map((_, i) => jumpBucket(high, low, i + 1))).toEqual(buckets)
   })
 
   // From the tests of Google Guava's Hashing.consistentHash (Apache-2.0).
-  it('agrees with Guava', () => {
+  it('returns the same buckets as consistentHash in Guava', () => {
     const hundred = [0, 55, 62, 8, 45, 59, 86, 97, 82, 59, 73, 37, 17, 56, 86, 21, 90, 37, 38, 83]
     expect(hundred.map((_, key) => jumpBucket(0, key, 100))).toEqual(hundred)
     expect(jumpBucket(...halves(10863919174838991n), 11)).toBe(6)
@@ -39,7 +39,7 @@ describe('jump', () => {
     expect(jumpBucket(0, 2202, 100_001)).toBe(15_018)
   })
 
-  it('agrees with the definition in 64-bit integers', () => {
+  it('agrees with a reference implementation that uses 64-bit integers', () => {
     const byDefinition = (key: bigint, buckets: number): number => {
       let state = key
       let bucket = -1n
@@ -60,11 +60,11 @@ describe('jump', () => {
   })
 })
 
-describe('Envoy', () => {
+describe('compatibility with Envoy:', () => {
   const hosts = ['90', '91', '92', '93', '94', '95'].map((port) => `127.0.0.1:${port}`)
 
   // From Envoy's maglev_lb_test.cc (Apache-2.0): host by slot.
-  it('maglev by address, by name, and weighted', () => {
+  it('maglev builds the same tables as Envoy for addresses, names and weighted hosts', () => {
     const table = (
       members: Parameters<typeof maglev>[0]['members'],
       tableSize: number,
@@ -77,7 +77,7 @@ describe('Envoy', () => {
   })
 
   // From Envoy's ring_hash_lb_test.cc (Apache-2.0): the twelve points of six hosts.
-  it('ring points by XXH64', () => {
+  it('XXH64 gives the same ring points as Envoy', () => {
     const points = hosts
       .flatMap((host) => [0, 1].map((i) => ({ host, point: xxh64Digest(`${host}_${i}`) })))
       .sort((a, b) => (a.point < b.point ? -1 : 1))
@@ -98,7 +98,7 @@ describe('Envoy', () => {
   })
 })
 
-describe('Redis Cluster', () => {
+describe('a table of Redis Cluster slots', () => {
   const table = redisSlots({ members: ['a', 'b', 'c'], replicas: 2 })
 
   // Division of the message by the polynomial, bit by bit, as CRC-16/XMODEM is defined.
@@ -113,7 +113,7 @@ describe('Redis Cluster', () => {
     return crc
   }
 
-  it('finds a key for each of the 16,384 slots by the definition, and the same slot for it', () => {
+  it('agrees with a bitwise CRC-16 on one key for each of the 16,384 slots', () => {
     const found = new Map<number, string>()
     for (let i = 0; found.size < 16_384; i++) {
       const key = i.toString(36)
@@ -130,7 +130,7 @@ describe('Redis Cluster', () => {
   })
 
   // The rules for hash tags are in the Redis Cluster specification; the slots follow from CRC-16.
-  it('honours hash tags as the specification has them', () => {
+  it('treats hash tags as the Redis Cluster specification does', () => {
     expect(table.shardOf('{user1000}.following')).toBe(3443)
     expect(table.shardOf('{user1000}.followers')).toBe(3443)
     expect(table.shardOf('foo{}{bar}')).toBe(8363)
@@ -147,10 +147,10 @@ describe('Redis Cluster', () => {
   })
 })
 
-describe('libketama', () => {
+describe('ketama', () => {
   // The servers are those of ketama.servers, the digest is that of libketama/test.sh, both in
   // RJ/ketama (BSD); the output is an empty line, then hash, point and server of a million keys.
-  it('reproduces the digest of one million look-ups', () => {
+  it('reproduces the libketama digest of one million lookups', () => {
     const memory = [600, 300, 200, 350, 1000, 800, 950, 100]
     const ring = ketama({
       members: memory.map((weight, i) => ({ id: `10.0.1.${i + 1}:11211`, weight })),

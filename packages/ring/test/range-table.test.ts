@@ -1,4 +1,4 @@
-// Ranges of keys against a model: a plain sorted list of starts.
+// The range table, checked against a model: a sorted list of start keys.
 import { assert, isQuorateError } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -54,7 +54,7 @@ function fails(body: () => unknown): string {
 }
 
 describe('a table of key ranges', () => {
-  it('finds what a list of starts finds, through any splits and merges', () => {
+  it('finds the same range as a sorted list of start keys, after any splits and merges', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.boolean(), key), { maxLength: 40 }), key, (steps, probe) => {
         let table: RangeTable = rangeTable({ members: ['a', 'b', 'c', 'd'], replicas: 2 })
@@ -77,7 +77,7 @@ describe('a table of key ranges', () => {
     )
   })
 
-  it('splits without moving anything, and balances when told to', () => {
+  it('moves no replicas after a split until a rebalance is requested', () => {
     let table = rangeTable({ members: ['a', 'b', 'c', 'd'], replicas: 2 })
     const owners = table.ranges[0]!.owners
     for (let i = 1; i < 40; i++) table = table.split(`k${String(i).padStart(2, '0')}`)
@@ -90,7 +90,7 @@ describe('a table of key ranges', () => {
     expect([...counts.values()]).toEqual([20, 20, 20, 20])
   })
 
-  it('gives the ranges that a scan has to visit', () => {
+  it('returns the ranges that a scan between two keys must visit', () => {
     const table = rangeTable({ members: ['a'], splits: ['d', 'h', 'm'] })
     const starts = (from: string, to?: string): string[] =>
       table.rangesBetween(from, to).map((range) => text.decode(range.start))
@@ -100,7 +100,7 @@ describe('a table of key ranges', () => {
     expect(table.ranges.at(-1)!.end).toBeUndefined()
   })
 
-  it('says why it cannot', () => {
+  it('refuses invalid splits, merges, placements and JSON with the matching error code', () => {
     const table = rangeTable({
       members: ['a', 'b', 'c', 'd'],
       replicas: 2,

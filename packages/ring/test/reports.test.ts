@@ -1,4 +1,4 @@
-// What placements report about themselves, against examples that are small enough to work out.
+// The statistics, explanations and move plans of placements, checked on examples small enough to calculate by hand.
 import { describe, expect, it } from 'vitest'
 import type { MemberOptions, ShardTable, TokenAllocator } from '../src/index.ts'
 import {
@@ -44,7 +44,7 @@ function tableOf(
 describe('a ring', () => {
   const ring = ringAt({ a: [1, 2], b: [3, 7], c: [4, 5] })
 
-  it('has arcs that end at its points, and shares and statistics by their lengths', () => {
+  it('computes ownership shares and statistics from the lengths of its arcs', () => {
     const arc = (owner: string, after: number, end: number, eighths: number): unknown => {
       return { owner, start: after * EIGHTH + 1, end: end * EIGHTH, length: eighths * EIGHTH }
     }
@@ -67,7 +67,7 @@ describe('a ring', () => {
     })
   })
 
-  it('explains a key by its hash and the next point, with three replicas by default', () => {
+  it('explains the owner of a key by its hash and the next point on the ring', () => {
     for (let i = 0; i < 40; i++) {
       const { hash, point, shard, candidates } = ring.explain(`key-${i}`)
       const next = [1, 2, 3, 4, 5, 7].find((at) => at * EIGHTH >= hash) ?? 1
@@ -76,7 +76,7 @@ describe('a ring', () => {
     }
   })
 
-  it('is compared with another arc by arc, and needless moves are counted', () => {
+  it('can be compared with another ring by diff(), which lists the moved arcs', () => {
     const plan = diff(ring, ringAt({ a: [1, 3], b: [6, 7], c: [4, 5] }, 4))
     const moves = [{ start: 2 * EIGHTH + 1, end: 3 * EIGHTH, from: 'b', to: 'a', share: 1 / 8 }]
     const certificate = { moved: 1 / 8, lowerBound: 1 / 8, needless: 1 / 8 }
@@ -86,21 +86,21 @@ describe('a ring', () => {
     expect(swapped.certificate).toEqual({ moved: 5 / 8, lowerBound: 1 / 8, needless: 5 / 8 })
   })
 
-  it('is not compared with one that hashes keys differently', () => {
+  it('cannot be compared with a ring that hashes keys differently', () => {
     for (const options of [{ hash: xxh32 }, { hashTags: true }]) {
       expect(() => diff(ring, hashRing({ members: [], ...options }))).toThrow(invalid)
     }
   })
 
-  it('is drawn at its size, at least 80, with room for the legend', () => {
+  it('is drawn at the requested size, but at least 80 pixels wide', () => {
     const box = (size?: number, legend?: boolean): string | undefined =>
       /viewBox="0 0 ([^"]+)"/.exec(ringSvg(ring, { size, legend }))?.[1]
     expect([box(), box(200, false), box(10, false)]).toEqual(['510 320', '200 200', '80 80'])
   })
 })
 
-describe('a table', () => {
-  it('lists the shards of a member, and measures shares by weight', () => {
+describe('a shard table', () => {
+  it('lists the shards that each member holds and leads', () => {
     const table = tableOf(
       ['a', 'b', { id: 'c', weight: 2 }],
       [
@@ -129,7 +129,7 @@ describe('a table', () => {
   const paths = { a: 'eu/1', b: 'eu/1', c: 'eu/2', d: 'us/1' }
   const members = Object.entries(paths).map(([id, path]) => ({ id, zone: path.split('/') }))
 
-  it('lists each zone that replicas share, outermost first, also in a plan', () => {
+  it('reports a violation for each zone that two replicas share, outermost zone first', () => {
     const table = tableOf(members, [
       [0, 3],
       [1, 0],
@@ -146,18 +146,33 @@ describe('a table', () => {
   })
 
   it.each([
-    [3, 1, 'zones'],
-    [4, 2, 'zones'],
-    [5, 3, 'members'],
-  ])('of %i replicas in two hard zones lacks %i because of %s', (replicas, missing, because) => {
+    [
+      'one missing replica if three replicas need distinct zones and only two zones exist',
+      3,
+      1,
+      'zones',
+    ],
+    [
+      'two missing replicas if four replicas need distinct zones and only two zones exist',
+      4,
+      2,
+      'zones',
+    ],
+    [
+      'too few members as the cause if five replicas are requested from four members',
+      5,
+      3,
+      'members',
+    ],
+  ])('reports %s', (_what, replicas, missing, because) => {
     expect(shardTable({ members, shards: 1, replicas, zones: 'hard' }).violations).toEqual([
       { kind: 'missing-replicas', shard: 0, missing, because },
     ])
   })
 })
 
-describe('a plan', () => {
-  it('has the versions, the replicas that move and the leaders that change', () => {
+describe('a move plan', () => {
+  it('lists the replicas that move and the leaders that change', () => {
     const ids = ['a', 'b', 'c']
     const before = tableOf(
       ids,
@@ -192,7 +207,7 @@ describe('a plan', () => {
     expect(() => plan.batches({ perMember: 1, total: 0 })).toThrow(invalid)
   })
 
-  it('counts as needless what moves into zones that are worse', () => {
+  it('counts moves as needless if they worsen the spread over zones', () => {
     const members = ['x1', 'x2', 'y1', 'y2'].map((id) => ({ id, zone: id[0] }))
     const before = tableOf(members, [
       [0, 2],
@@ -209,25 +224,37 @@ describe('a plan', () => {
     expect([...certificate.prices.keys()]).toEqual(['x1', 'x2', 'y1', 'y2'])
   })
 
-  it('only adds or only drops a replica where their number changes', () => {
+  it('lists an added replica as a move without a source, and a dropped replica as a move without a target', () => {
     const one = shardTable({ members: ['a'], shards: 1 })
     const two = one.with({ add: ['b'] })
     expect(diff(one, two).moves).toEqual([{ shard: 0, from: undefined, to: 'b' }])
     expect(diff(two, one).moves).toEqual([{ shard: 0, from: 'b', to: undefined }])
   })
 
-  it('replaces a replica by one of its zone, where several of a shard move', () => {
+  it('pairs each replica with a replacement in the same zone when several replicas of a shard move', () => {
     const members = ['x1', 'x2', 'y1', 'y2'].map((id) => ({ id, zone: id[0] }))
     const { moves } = diff(tableOf(members, [[0, 2]]), tableOf(members, [[3, 1]]))
     expect(moves.map(({ from, to }) => `${from} ${to}`).sort()).toEqual(['x1 x2', 'y1 y2'])
   })
 
   it.each([
-    [{ perMember: 1 }, [2, 1, 1, 1]],
-    [{ perMember: 3 }, [4, 1]],
-    [{ perMember: 9 }, [5]],
-    [{ perMember: 9, total: 2 }, [2, 2, 1]],
-  ])('fills batches up to %j, giving and taking counted apart', (limit, sizes) => {
+    [
+      'is split into batches with at most one move from or to each member if perMember is 1',
+      { perMember: 1 },
+      [2, 1, 1, 1],
+    ],
+    [
+      'is split into batches with at most three moves from or to each member if perMember is 3',
+      { perMember: 3 },
+      [4, 1],
+    ],
+    ['stays in one batch if no member exceeds the perMember limit', { perMember: 9 }, [5]],
+    [
+      'is split into batches of at most two moves if the total limit is 2',
+      { perMember: 9, total: 2 },
+      [2, 2, 1],
+    ],
+  ])('%s', (_title, limit, sizes) => {
     const before = tableOf(['a', 'b'], [[0], [0], [0], [0], [1]])
     const plan = diff(before, tableOf(['a', 'b'], [[1], [1], [1], [1], [0]]))
     expect(plan.batches(limit).map(({ length }) => length)).toEqual(sizes)
@@ -236,7 +263,7 @@ describe('a plan', () => {
 
 const keys = Array.from({ length: 200 }, (_, i) => `key-${i}`)
 
-it('keys that follow a new weight have not moved needlessly, and are counted by pair', () => {
+it('diffKeys counts the moved keys for each pair of source and target member', () => {
   const before = rendezvous({ members: ['a', 'b', 'c'] })
   const after = before.with({ reweight: { a: 3 } })
   const { flows, moved, needless } = diffKeys(before, after, keys)
@@ -248,7 +275,7 @@ it('keys that follow a new weight have not moved needlessly, and are counted by 
   )
 })
 
-it('jump and memento keep the order of joining, and memento fills its latest hole first', () => {
+it("jump appends a new member's bucket, whereas memento reuses the most recently freed bucket", () => {
   const line = jump({ members: ['c', 'b'] }).with({ add: ['a'] })
   expect(line.buckets).toEqual(['b', 'c', 'a'])
   expect(line.with({ remove: ['c', 'a'] }).buckets).toEqual(['b'])
@@ -260,7 +287,7 @@ it('jump and memento keep the order of joining, and memento fills its latest hol
   expect(back.with({ remove: ['b', 'd'], add: ['x'] }).toJSON().buckets).toEqual(['x'])
 })
 
-it('ketama names the point of a key', () => {
+it('ketama returns the hash, ring position and owner of a key', () => {
   const ring = ketama({ members: ['a:1', 'b:1'] })
   const points = keys.map((key) => ring.point(key)!)
   expect(points).toMatchObject(
@@ -270,7 +297,7 @@ it('ketama names the point of a key', () => {
   expect(ketama({ members: [] }).point('key')).toBeUndefined()
 })
 
-it('without members the statistics are those of a perfect balance', () => {
+it('a placement without members reports the statistics of a perfect balance', () => {
   const even = { peakToMean: 1, lowToMean: 1, standardDeviation: 0, expectedDeviation: 0 }
   const none = { members: [] }
   for (const placement of [hashRing(none), shardTable(none), rendezvous(none)]) {

@@ -7,9 +7,12 @@ import { cases, ids } from './seeds.ts'
 
 const keys = Array.from({ length: 2_000 }, (_, i) => `key-${i}`)
 
-test.each([false, true])(
-  'an allocator that overwrites its input damages no ring (stateful: %s)',
-  (stateful) => {
+test.each([
+  ['stateless', false],
+  ['stateful', true],
+])(
+  'a %s token allocator that overwrites its arguments does not corrupt a ring',
+  (_kind, stateful) => {
     const careless: TokenAllocator = {
       name: 'random',
       stateful,
@@ -28,7 +31,7 @@ test.each([false, true])(
   },
 )
 
-test('a changed ring equals a new ring of the same members, also when points collide', () => {
+test('a changed ring equals a new ring with the same members, even if hash positions collide', () => {
   const hash: KeyHash = {
     name: 'few',
     bits: 32,

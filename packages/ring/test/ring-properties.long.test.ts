@@ -1,5 +1,5 @@
-// What a ring promises, tried on random members and changes and measured on the exact arcs, so
-// that no result is a matter of which keys were looked at.
+// Properties of a ring, tested with random members and changes. They are measured on the exact arcs, so
+// that no result depends on which keys were sampled.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { allocatedTokens, diff, diffKeys, hashRing, rendezvous } from '../src/index.ts'
@@ -13,7 +13,7 @@ const weighted = fc
   .map(([names, weights]) => names.map((id, i) => ({ id, weight: weights[i]! })))
 
 describe('a ring of virtual nodes', () => {
-  it('moves arcs only to a member that joins, only from one that leaves, as much as it must', () => {
+  it('moves arcs only to a joining member or from a leaving member', () => {
     fc.assert(
       fc.property(weighted, weight, fc.nat(), (members, joining, pick) => {
         const ring = hashRing({ members, virtualNodes: 20 })
@@ -47,7 +47,7 @@ describe('a ring of virtual nodes', () => {
     )
   })
 
-  it('is what its members make it, whatever changes led there', () => {
+  it('depends only on its current members, not on the history of changes', () => {
     fc.assert(
       fc.property(ids(12), fc.array(fc.nat(), { maxLength: 30 }), (names, steps) => {
         let ring: HashRing = hashRing({ members: [], virtualNodes: 8 })
@@ -68,7 +68,7 @@ describe('a ring of virtual nodes', () => {
     )
   })
 
-  it('finds for every key the first point at or after it, as a search of all points does', () => {
+  it('assigns every key to the owner of the arc that contains its hash', () => {
     fc.assert(
       fc.property(ids(9), fc.integer({ min: 1, max: 40 }), (members, virtualNodes) => {
         const ring = hashRing({ members, virtualNodes })
@@ -101,7 +101,7 @@ describe('a ring of virtual nodes', () => {
     )
   })
 
-  it('never puts two replicas into one zone where there are enough, and says the shares of lists', () => {
+  it('spreads replicas over as many zones as possible', () => {
     const zoned = fc.tuple(ids(9), fc.array(fc.nat({ max: 3 }), { minLength: 9, maxLength: 9 }))
     fc.assert(
       fc.property(zoned, fc.integer({ min: 1, max: 5 }), ([names, zones], n) => {
@@ -126,7 +126,7 @@ describe('a ring of virtual nodes', () => {
   })
 })
 
-describe('points that collide', () => {
+describe('hash collisions', () => {
   const narrow = (bits: number) => ({
     name: `narrow${bits}`,
     bits: 32 as const,
@@ -138,7 +138,7 @@ describe('points that collide', () => {
     },
   })
 
-  it.each([0, 1, 3, 6])('in a hash of %i bits never lead to a wrong owner', (bits) => {
+  it.each([0, 1, 3, 6])('never give a key the wrong owner, even with a %i-bit hash', (bits) => {
     fc.assert(
       fc.property(ids(9), fc.nat(), (members, pick) => {
         const hash = narrow(bits)
@@ -162,14 +162,14 @@ describe('points that collide', () => {
     )
   })
 
-  it('are given to the first member by id, and to the next when it leaves', () => {
+  it('are resolved in favour of the current member with the lowest id', () => {
     const ring = hashRing({ members: ['c', 'a', 'b'], hash: narrow(0) })
     expect(ring.locate('k')).toBe('a')
     expect(ring.with({ remove: ['a'] }).locate('k')).toBe('b')
     expect(ring.preferenceList('k', 3)).toEqual(['a', 'b', 'c'])
   })
 
-  it('do not starve a member in rendezvous', () => {
+  it('do not drop a member from the preference lists of rendezvous hashing', () => {
     const hash = { ...narrow(3), name: 'narrow-first' }
     const placement = rendezvous({ members: ['aa', 'bb', 'cc', 'dd', 'ee'], hash })
     for (const key of keys) expect(placement.preferenceList(key, 5)).toHaveLength(5)
@@ -177,7 +177,7 @@ describe('points that collide', () => {
 })
 
 describe('allocated tokens', () => {
-  it('move only to a member that joins and only from one that leaves', () => {
+  it('move arcs only to a member that joins and only from a member that leaves', () => {
     fc.assert(
       fc.property(ids(10), fc.integer({ min: 1, max: 3 }), fc.nat(), (names, replicas, pick) => {
         const tokens = allocatedTokens({ replicas })
@@ -198,7 +198,7 @@ describe('allocated tokens', () => {
 })
 
 describe('diffKeys', () => {
-  it('counts what moves between any two placements', () => {
+  it('counts the keys that move between any two placements', () => {
     const before = rendezvous({ members: ['a', 'b', 'c'] })
     const after = before.with({ add: ['d'] })
     const result = diffKeys(before, after, keys)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { hashRing, shardTable, shardTableFrom } from '../src/index.ts'
 
 describe('a table of shards', () => {
-  it('places every shard on distinct members and spreads leaders', () => {
+  it('places the replicas of every shard on distinct members', () => {
     const table = hashRing({ members: ['a', 'b', 'c'], shards: 16, replicas: 3 })
     for (let shard = 0; shard < 16; shard++) {
       expect([...table.owners(shard)].sort()).toEqual(['a', 'b', 'c'])
@@ -14,7 +14,7 @@ describe('a table of shards', () => {
     expect(table.violations).toEqual([])
   })
 
-  it('moves exactly one share to a member that joins', () => {
+  it('moves exactly a fair share of the replicas to a member that joins', () => {
     const before = shardTable({ members: ['a', 'b', 'c'], shards: 256, replicas: 3 })
     const after = before.with({ add: ['d'] })
     expect(after.version).toBe(2)
@@ -25,27 +25,27 @@ describe('a table of shards', () => {
     }
   })
 
-  it('puts keys with one tag into one shard', () => {
+  it('puts keys with the same hash tag into the same shard', () => {
     const table = shardTable({ members: ['a'], shards: 64 })
     expect(table.shardOf('{user1000}.following')).toBe(table.shardOf('{user1000}.followers'))
     expect(table.shardOf('user1000')).toBe(table.shardOf('{user1000}.x'))
   })
 
-  it('answers undefined and nothing without members', () => {
+  it('returns no owners while it has no members', () => {
     const table = shardTable({ members: [], shards: 4 })
     expect(table.locate('k')).toBeUndefined()
     expect(table.owners(0)).toEqual([])
     expect(table.with({ add: ['a'] }).locate('k')).toBe('a')
   })
 
-  it('offers further members in rank when asked for more than it has replicas', () => {
+  it('appends further members when asked for more owners than it has replicas', () => {
     const table = shardTable({ members: ['a', 'b', 'c', 'd'], shards: 8, replicas: 2 })
     const list = table.owners(3, 4)
     expect(list.slice(0, 2)).toEqual(table.owners(3))
     expect([...list].sort()).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  it('survives JSON', () => {
+  it('is unchanged by a round trip through JSON', () => {
     const table = shardTable({ members: ['a', 'b', 'c', 'd'], shards: 32 }).with({ remove: ['b'] })
     const restored = shardTableFrom(JSON.parse(JSON.stringify(table)))
     expect(restored.fingerprint).toBe(table.fingerprint)

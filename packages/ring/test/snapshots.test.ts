@@ -1,4 +1,4 @@
-// Snapshots as JSON and as bytes: equal after a passage, small, and never read wrongly.
+// Placements as JSON and as bytes: they survive a round trip, are compact, and are refused if corrupt.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -26,8 +26,8 @@ const members = ['a', 'b', { id: 'c', weight: 2.5 }].map((each) =>
   typeof each === 'string' ? { id: each, zone: ['eu', 'r1'] } : { ...each, zone: ['us', 'r2'] },
 )
 
-describe('a ring as bytes', () => {
-  it('is the same ring afterwards', () => {
+describe('an encoded ring', () => {
+  it('decodes to a ring that equals the original', () => {
     fc.assert(
       fc.property(ids(9), fc.integer({ min: 1, max: 40 }), fc.boolean(), (names, v, hashTags) => {
         const ring = hashRing({ members: names, virtualNodes: v, hashTags, hash: xxh32 })
@@ -45,12 +45,12 @@ describe('a ring as bytes', () => {
     expect(back.preferenceList('k', 3)).toEqual(ring.preferenceList('k', 3))
   })
 
-  it('takes at most eight bytes a point', () => {
+  it('takes at most eight bytes per virtual node', () => {
     const ring = hashRing({ members: Array.from({ length: 100 }, (_, i) => `10.0.0.${i}:7000`) })
     expect(encodeRing(ring).length).toBeLessThanOrEqual(16_000 * 8)
   })
 
-  it('is refused where any bit of it is wrong', () => {
+  it('is refused if it is corrupt, truncated or decoded with other options', () => {
     const bytes = encodeRing(hashRing({ members, virtualNodes: 4 }))
     for (let i = 0; i < bytes.length; i++) {
       const damaged = bytes.slice()
@@ -67,14 +67,14 @@ describe('a ring as bytes', () => {
   })
 })
 
-describe('a table as bytes', () => {
-  it('restores a table of Redis slots', () => {
+describe('an encoded table', () => {
+  it('of Redis slots decodes to the same table', () => {
     const table = redisSlots({ members, replicas: 1 })
     const back = decodeTable(encodeTable(table))
     expect([back.fingerprint, back.shardOf('foo')]).toEqual([table.fingerprint, 12_182])
   })
 
-  it('is the same table afterwards, at one byte a replica for up to 128 members', () => {
+  it('decodes to a table that equals the original', () => {
     const table = shardTable({ members, shards: 300, replicas: 2 }).with({
       add: [{ id: 'd', zone: ['us', 'r1'] }],
     })
@@ -92,8 +92,8 @@ describe('a table as bytes', () => {
   })
 })
 
-describe('JSON of another kind', () => {
-  it('is refused', () => {
+describe('the JSON of a placement', () => {
+  it('is refused if it has another kind, format or hash, or inconsistent content', () => {
     const ring = hashRing({ members }).toJSON()
     expect(() => hashRingFrom({ ...ring, kind: 'table' as never })).toThrow(malformed)
     expect(() => hashRingFrom({ ...ring, format: 2 as never })).toThrow(malformed)

@@ -1,5 +1,5 @@
-// Every way to stand up to nine members in up to five zones, with up to five replicas: each shard
-// spread as well as it can be, checked against a search of all sets of members.
+// Every layout of up to nine members in up to five zones, with up to five replicas. Each shard must be
+// spread as widely as an exhaustive search says is possible.
 import { describe, expect, it } from 'vitest'
 import { diff, shardTable } from '../src/index.ts'
 import type { ShardTable } from '../src/index.ts'
@@ -92,14 +92,14 @@ function checkBalance(
   }
 }
 
-describe('zone safety', () => {
+describe('a shard table with zones', () => {
   const all = Array.from({ length: 9 }, (_, i) => i + 1).flatMap((n) =>
     Array.from({ length: Math.min(5, n) }, (_, i) => i + 1).flatMap((zones) =>
       compositions(n, zones),
     ),
   )
 
-  it(`holds for all ${all.length} ways to stand, with 1 to 5 replicas`, () => {
+  it(`spreads 1 to 5 replicas over as many zones as possible in all ${all.length} layouts of members`, () => {
     for (const sizes of all) {
       const members = sites(sizes)
       for (let replicas = 1; replicas <= 5; replicas++) {
@@ -115,7 +115,7 @@ describe('zone safety', () => {
     }
   })
 
-  it('holds after any one member leaves, and then any one comes, moving no more than is proved', () => {
+  it('keeps replicas spread over zones when members leave and join', () => {
     for (const sizes of all.filter((each) => each.reduce((sum, size) => sum + size, 0) <= 6)) {
       const members = sites(sizes)
       for (let replicas = 1; replicas <= 4; replicas++) {
@@ -134,7 +134,7 @@ describe('zone safety', () => {
     }
   })
 
-  it('holds level by level: regions first, then racks', () => {
+  it('spreads replicas over regions first, and then over racks', () => {
     const members = ['eu', 'us', 'ap'].flatMap((region) =>
       ['r1', 'r2'].flatMap((rack) =>
         ['x', 'y'].map((host) => ({ id: `${region}-${rack}-${host}`, zone: [region, rack] })),
@@ -163,7 +163,7 @@ describe('zone safety', () => {
     })
   })
 
-  it('survives the loss of any one zone with a majority of every shard', () => {
+  it('keeps a majority of the replicas of every shard after the loss of any one zone', () => {
     const members = sites([3, 2, 4])
     const table = shardTable({ members, shards: 64, replicas: 3 })
     for (const lost of ['z0', 'z1', 'z2']) {

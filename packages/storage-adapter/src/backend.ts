@@ -1,4 +1,10 @@
 // The contracts that a backend implements: a transactional log, and a store for snapshots.
+//
+// A backend stores opaque records. The adapter implements what does not depend on the database: batch order, reads of
+// pending writes, retries on a full disk and snapshot retention. Calls of a log backend do not overlap, so it needs one
+// connection and no isolation, and reads wait for a running commit. Each commit rewrites the group's log bounds, so lost
+// entries are detected. The adapter is a separate package, because `core` has no I/O and a backend should not depend on
+// `storage-fs`.
 import type { GroupId, LogIndex, StorageContext } from '@quorate/core'
 
 /** A value or a promise of it: a backend may be synchronous or asynchronous. */

@@ -7,7 +7,7 @@ import { fsStorage } from '../src/index.ts'
 
 type Start = (data: unknown) => (notice: string) => void
 
-test('close waits for a notice in flight, removes it, and prevents later ones', async () => {
+test('closing the storage removes the watchdog notice file and prevents further notices', async () => {
   const { path } = temporaryDirectory()
   const storage = fsStorage(path)
   const { source = '', data } = storage.notices?.beacon ?? {}
@@ -20,7 +20,7 @@ test('close waits for a notice in flight, removes it, and prevents later ones', 
   expect([writeFile.mock.calls.length, fs.readdirSync(path)]).toEqual([1, []])
 })
 
-test('close keeps the notice of a crash if this run has written none', async () => {
+test('closing the storage keeps a watchdog notice file that a crashed process left behind', async () => {
   const { path } = temporaryDirectory()
   fs.writeFileSync(`${path}/slow-function.json`, 'running')
   await fsStorage(path).close()

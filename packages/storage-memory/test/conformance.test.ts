@@ -30,13 +30,13 @@ function create(syncMs: () => number): StorageDisk {
 }
 
 storageConformance({
-  name: 'memoryStorage',
+  name: 'memoryStorage:',
   test: { describe, it },
   create: async () => create(() => 0),
 })
 
 storageConformance({
-  name: 'memoryStorage with syncs that take time',
+  name: 'memoryStorage with delayed syncs:',
   test: { describe, it },
   create: async () => create(() => (systemClock().now() % 2 < 1 ? 0 : 0.1)),
 })

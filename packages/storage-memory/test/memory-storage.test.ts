@@ -22,7 +22,7 @@ const append = (log: LogStorage, index: number): Promise<void> =>
   log.write({ seq: index, append: [entry(index)] })
 
 describe('memoryStorage', () => {
-  it('keeps what was acknowledged and loses the rest when the power is cut', async () => {
+  it('keeps acknowledged writes and loses pending writes in a crash', async () => {
     const disk = memoryDisk()
     const first = memoryStorage({ disk })
     await first.open(context)
@@ -93,7 +93,7 @@ describe('memoryStorage', () => {
     expect((await damaged.read({ first: 1, last: 2, bytesMax: 99 })).length).toBe(2)
   })
 
-  it('fails every later write once a sync failed', async () => {
+  it('fails every later write after a sync has failed', async () => {
     let fail = false
     const storage = memoryStorage({
       fault: ({ type }) => (fail && type === 'sync' ? 'STORAGE_FAILED' : undefined),

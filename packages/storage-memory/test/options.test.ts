@@ -58,7 +58,7 @@ async function lastIndexOn(disk: MemoryDisk): Promise<number> {
 }
 
 describe('syncMs', () => {
-  it('is called for each sync, which covers all writes that arrived during the previous sync', async () => {
+  it('is called once per sync to set the sync’s duration', async () => {
     const delays = [7, 3]
     const { log, clock, disk } = await opened({ syncMs: () => delays.shift() ?? 0 })
     const done: number[] = []
@@ -69,7 +69,7 @@ describe('syncMs', () => {
     expect(await fire(clock)).toEqual([])
   })
 
-  it('delays a snapshot and a drop too, which a crash then undoes', async () => {
+  it('also delays snapshots and group drops, so that a crash can undo them', async () => {
     const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
     await Promise.all([append(log, 1), fire(clock)])
     await log.close()
@@ -81,8 +81,8 @@ describe('syncMs', () => {
   })
 })
 
-describe('capacityBytes', () => {
-  it('takes a batch that fills the disk, and refuses a byte more and all later batches', async () => {
+describe('a disk', () => {
+  it('accepts a batch that fits its capacity exactly, and refuses a larger batch', async () => {
     const { log } = await opened({ capacityBytes: 100 })
     await append(log, 1, 60)
     expect(await outcome(append(log, 2, 41))).toBe('NO_SPACE')
@@ -93,7 +93,7 @@ describe('capacityBytes', () => {
     await log.write({ seq: 3, append: [], hardState: Uint8Array.of(1) })
   })
 
-  it('counts the writes of all groups that wait for their sync, and counts them once', async () => {
+  it('counts the unsynced writes of all groups against its capacity exactly once', async () => {
     const { storage, log, clock } = await opened({ capacityBytes: 100, syncMs: () => 1 })
     const other = storage.group('h', ALGORITHM)
     const writes = [append(log, 1, 95), append(other, 1, 6)].map(outcome)
@@ -105,7 +105,7 @@ describe('capacityBytes', () => {
     expect([wasLow, await Promise.all(writes)]).toEqual([true, ['ok', 'NO_SPACE', 'ok']])
   })
 
-  it('counts the chunks of an unfinished snapshot until they are discarded', async () => {
+  it('counts the chunks of an unfinished snapshot against its capacity until the snapshot is discarded', async () => {
     const { log } = await opened({ capacityBytes: 100 })
     const target = { ...POSITION, id: 'x' }
     const writer = await log.snapshotWriter(target)
@@ -120,7 +120,7 @@ describe('capacityBytes', () => {
     await append(log, 1, 40)
   })
 
-  it('allows a compaction on a disk that exceeds its capacity', async () => {
+  it('allows a compaction even when over capacity', async () => {
     const first = await opened()
     await append(first.log, 1, 200)
     await first.storage.close()
@@ -130,11 +130,31 @@ describe('capacityBytes', () => {
   })
 
   it.each([
-    [{ capacityBytes: 1600 }, 1500, [false, true]],
-    [{ capacityBytes: 1600, lowWaterBytes: 700 }, 900, [false, true]],
-    [{ capacityBytes: 1600, lowWaterBytes: 0 }, 1599, [false, false]],
-    [{ lowWaterBytes: 700 }, 900, [false, false]],
-  ])('%j: spaceLow with %d bytes and one more is %j', async (options, bytes, expected) => {
+    [
+      'sets spaceLow once less than a sixteenth of it is free, by default',
+      { capacityBytes: 1600 },
+      1500,
+      [false, true],
+    ],
+    [
+      'sets spaceLow once less than lowWaterBytes is free',
+      { capacityBytes: 1600, lowWaterBytes: 700 },
+      900,
+      [false, true],
+    ],
+    [
+      'never sets spaceLow if lowWaterBytes is 0',
+      { capacityBytes: 1600, lowWaterBytes: 0 },
+      1599,
+      [false, false],
+    ],
+    [
+      'never sets spaceLow if its capacity is unlimited',
+      { lowWaterBytes: 700 },
+      900,
+      [false, false],
+    ],
+  ])('%s', async (_, options, bytes, expected) => {
     const { storage, log } = await opened(options)
     await append(log, 1, bytes)
     const before = storage.spaceLow
@@ -143,8 +163,8 @@ describe('capacityBytes', () => {
   })
 })
 
-describe('fault', () => {
-  it('is called before each operation, with its group', async () => {
+describe('the fault callback', () => {
+  it('is called before each operation with the operation’s group', async () => {
     const seen: unknown[] = []
     const { log } = await opened({ fault: (operation) => void seen.push(operation) })
     const batch = { seq: 1, append: [entry(1)] }
@@ -165,44 +185,47 @@ describe('fault', () => {
   })
 
   it.each([
-    ['write', 'NO_SPACE', 'ok'],
-    ['write', 'STORAGE_FAILED', 'STORAGE_FAILED'],
-    ['sync', 'STORAGE_FAILED', 'STORAGE_FAILED'],
-    ['read', 'STORAGE_FAILED', 'ok'],
-    ['snapshot-write', 'NO_SPACE', 'ok'],
-    ['snapshot-write', 'STORAGE_FAILED', 'ok'],
-    ['snapshot-read', 'STORAGE_FAILED', 'ok'],
-  ] as const)('of a %s with %s: another group then gets %s', async (type, code, later) => {
-    let isOn = false
-    const { storage, log, disk } = await opened({
-      fault: (operation) => (isOn && operation.type === type ? code : undefined),
-    })
-    const other = storage.group('h', ALGORITHM)
-    await append(log, 1)
-    const { id } = await snapshotAt(log, 1)
-    const calls = {
-      write: () => outcome(append(log, 2)),
-      sync: () => outcome(append(log, 2)),
-      read: () => outcome(log.read({ first: 1, last: 1, bytesMax: 0 })),
-      'snapshot-write': () => outcome(snapshotAt(log, 1)),
-      'snapshot-read': () => firstChunk(log, id),
-    }
-    isOn = true
-    expect(await calls[type]()).toBe(code)
-    isOn = false
-    expect([await outcome(append(other, 1)), await firstChunk(log, id)]).toEqual([later, later])
-    await storage.close()
-    expect(await lastIndexOn(disk)).toBe(1)
-  })
+    ['write', 'NO_SPACE', 'succeed', 'ok'],
+    ['write', 'STORAGE_FAILED', 'fail too', 'STORAGE_FAILED'],
+    ['sync', 'STORAGE_FAILED', 'fail too', 'STORAGE_FAILED'],
+    ['read', 'STORAGE_FAILED', 'succeed', 'ok'],
+    ['snapshot-write', 'NO_SPACE', 'succeed', 'ok'],
+    ['snapshot-write', 'STORAGE_FAILED', 'succeed', 'ok'],
+    ['snapshot-read', 'STORAGE_FAILED', 'succeed', 'ok'],
+  ] as const)(
+    'can fail a %s operation with %s, after which other operations %s',
+    async (type, code, _, later) => {
+      let isOn = false
+      const { storage, log, disk } = await opened({
+        fault: (operation) => (isOn && operation.type === type ? code : undefined),
+      })
+      const other = storage.group('h', ALGORITHM)
+      await append(log, 1)
+      const { id } = await snapshotAt(log, 1)
+      const calls = {
+        write: () => outcome(append(log, 2)),
+        sync: () => outcome(append(log, 2)),
+        read: () => outcome(log.read({ first: 1, last: 1, bytesMax: 0 })),
+        'snapshot-write': () => outcome(snapshotAt(log, 1)),
+        'snapshot-read': () => firstChunk(log, id),
+      }
+      isOn = true
+      expect(await calls[type]()).toBe(code)
+      isOn = false
+      expect([await outcome(append(other, 1)), await firstChunk(log, id)]).toEqual([later, later])
+      await storage.close()
+      expect(await lastIndexOn(disk)).toBe(1)
+    },
+  )
 })
 
 describe('the disk', () => {
-  it('is a new one for each storage, and must come from memoryDisk', () => {
+  it('is not shared between storages by default', () => {
     expect(memoryStorage().disk).not.toBe(memoryStorage().disk)
     expect(() => memoryStorage({ disk: {} as MemoryDisk })).toThrow(/memoryDisk/)
   })
 
-  it('counts entries and two snapshots as used, and frees what is removed', async () => {
+  it('reports the size of its entries and retained snapshots as usedBytes', async () => {
     const { storage, log, disk } = await opened()
     const used: number[] = []
     let seq = 0
@@ -224,7 +247,7 @@ describe('the disk', () => {
     expect([...used, disk.usedBytes]).toEqual([50, 40, 140, 240, 240, 210, 210, 0])
   })
 
-  it('discards only a snapshot that no batch has recorded', async () => {
+  it('deletes a discarded snapshot only if the log has not recorded the snapshot', async () => {
     const { log, disk } = await opened()
     const named = []
     for (const seq of [1, 2]) {
@@ -240,7 +263,7 @@ describe('the disk', () => {
   })
 
   it.each([1, 2])(
-    'keeps a finished snapshot at index %i while a batch records another at index 1',
+    'keeps a finished snapshot at index %i when the log records another snapshot at index 1',
     async (at) => {
       const { log } = await opened()
       const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, at, 50)]
@@ -250,7 +273,7 @@ describe('the disk', () => {
     },
   )
 
-  it('keeps two of the snapshots that replace each other at one index', async () => {
+  it('keeps only the two newest of several snapshots at the same index', async () => {
     const { log, disk } = await opened({ capacityBytes: 350 })
     for (let seq = 1; seq <= 5; seq++) {
       await log.write({ seq, append: [], snapshot: await snapshotAt(log, 1, 100 + seq) })
@@ -258,7 +281,7 @@ describe('the disk', () => {
     expect(disk.usedBytes).toBe(104 + 105)
   })
 
-  it('keeps a snapshot that was finished twice until its second batch', async () => {
+  it('keeps a snapshot that was written twice until the log has recorded it twice', async () => {
     const { log } = await opened()
     const snapshots: SnapshotMeta[] = []
     for (const bytes of [1, 2, 3, 1]) snapshots.push(await snapshotAt(log, 1, bytes))
@@ -272,19 +295,22 @@ describe('the disk', () => {
   it.each([
     ['Uint8Array', Uint8Array.of(1)],
     ['Buffer', Buffer.of(1)],
-  ])('has a copy of the bytes of a snapshot, and gives copies: %s', async (_name, bytes) => {
-    const { log } = await opened()
-    const writer = await log.snapshotWriter(POSITION)
-    await writer.write(bytes)
-    bytes[0] = 2
-    const { id } = await writer.finish()
-    const seen: unknown[] = []
-    for (let round = 0; round < 2; round++)
-      for await (const chunk of log.readSnapshot(id)) seen.push(chunk[0]!++)
-    expect(seen).toEqual([1, 1])
-  })
+  ])(
+    'copies the bytes of a snapshot on write and on read if they are passed as a %s',
+    async (_name, bytes) => {
+      const { log } = await opened()
+      const writer = await log.snapshotWriter(POSITION)
+      await writer.write(bytes)
+      bytes[0] = 2
+      const { id } = await writer.finish()
+      const seen: unknown[] = []
+      for (let round = 0; round < 2; round++)
+        for await (const chunk of log.readSnapshot(id)) seen.push(chunk[0]!++)
+      expect(seen).toEqual([1, 1])
+    },
+  )
 
-  it('keeps a prefix of an interrupted transfer over a crash, and nothing over a drop', async () => {
+  it('keeps only a prefix of an interrupted snapshot transfer after a crash', async () => {
     const offsetAfter = async (end: (one: Awaited<ReturnType<typeof opened>>) => unknown) => {
       const one = await opened()
       const writer = await one.log.snapshotWriter({ ...POSITION, id: 'x' })
@@ -305,7 +331,7 @@ describe('the disk', () => {
     expect(await offsetAfter(({ storage }) => storage.drop('g'))).toBe(0)
   })
 
-  it('keeps no partial snapshot of a writer that is closed after its group was dropped', async () => {
+  it('keeps no partial snapshot of a dropped group, even if the writer closes later', async () => {
     const { storage, log } = await opened()
     const target = { ...POSITION, id: 'x' }
     const late = await log.snapshotWriter(target)
@@ -316,7 +342,7 @@ describe('the disk', () => {
     expect((await storage.group('g', ALGORITHM).snapshotWriter(target)).offset).toBe(0)
   })
 
-  it('has damage only within the log, until that is compacted or truncated', async () => {
+  it('reports damage only for entries that are still in the log', async () => {
     const { storage, log, disk } = await opened()
     const entries = [1, 2, 3, 4, 5].map((at) => ({ ...entry(at), kind: 'membership' as const }))
     await log.write({ seq: 1, append: entries })
@@ -340,7 +366,7 @@ describe('the disk', () => {
     )
   })
 
-  it('refuses another host with an error that names both, and stays unlocked', async () => {
+  it('refuses another host with CLUSTER_MISMATCH', async () => {
     const { storage, disk } = await opened()
     await storage.close()
     await expect(opened({ disk }, 'b')).rejects.toMatchObject({
@@ -350,20 +376,23 @@ describe('the disk', () => {
     expect(disk.inUse).toBe(false)
   })
 
-  it.each(['before', 'after'])('stays in use if a close began %s the crash', async (when) => {
-    const disk = memoryDisk()
-    const { storage, log } = await opened({ disk, syncMs: () => 1 })
-    void append(log, 1)
-    if (when === 'before') void storage.close()
-    disk.crash()
-    expect(disk.inUse).toBe(false)
-    await opened({ disk })
-    await storage.close()
-    expect(disk.inUse).toBe(true)
-  })
+  it.each(['before', 'after'])(
+    'stays locked by a new storage even if the old storage began closing %s a crash',
+    async (when) => {
+      const disk = memoryDisk()
+      const { storage, log } = await opened({ disk, syncMs: () => 1 })
+      void append(log, 1)
+      if (when === 'before') void storage.close()
+      disk.crash()
+      expect(disk.inUse).toBe(false)
+      await opened({ disk })
+      await storage.close()
+      expect(disk.inUse).toBe(true)
+    },
+  )
 })
 
-it('a group is in use until its log is closed, and while it is dropped', async () => {
+it('a group cannot be opened or dropped while it is in use', async () => {
   const { storage, log } = await opened()
   const inUse = expect.objectContaining({ code: 'INVALID_ARGUMENT' })
   await append(log, 1)
@@ -377,9 +406,9 @@ it('a group is in use until its log is closed, and while it is dropped', async (
   expect(() => storage.group('a/b', ALGORITHM)).toThrow(/group id/)
 })
 
-describe('a close', () => {
+describe('closing a storage', () => {
   it.each(['before', 'during'])(
-    'rejects pending writes if its signal is aborted %s the close',
+    'rejects pending writes if the signal is aborted %s the call',
     async (when) => {
       const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
       const written = [outcome(append(log, 1)), outcome(append(log, 2))]
@@ -393,7 +422,7 @@ describe('a close', () => {
     },
   )
 
-  it('keeps the disk until a pending drop is durable, and removes its listener', async () => {
+  it('keeps the disk locked until a pending group drop is durable', async () => {
     const { storage, clock, disk } = await opened({ syncMs: () => 1 })
     const { signal } = new AbortController()
     void storage.drop('h')
@@ -406,30 +435,42 @@ describe('a close', () => {
   })
 })
 
-it.each<[RegExp, (snapshot: SnapshotMeta) => Partial<WriteBatch>]>([
-  [/comes next/, () => ({ seq: 9 })],
-  [/without a gap/, () => ({ append: [entry(7)] })],
-  [/still holds/, () => ({ truncateFrom: 2 })],
-  [/at most to the snapshot/, () => ({ compactTo: 5 })],
-  [/only at the snapshot/, () => ({ truncateFrom: 3, compactTo: 3 })],
-  [/not older/, (snapshot) => ({ snapshot: { ...snapshot, index: 3 } })],
-  [/finished snapshot/, (snapshot) => ({ snapshot: { ...snapshot, id: 'other' } })],
-])(
-  'a batch that breaks the contract is refused, and changes nothing: %s',
-  async (message, batch) => {
-    const { log, disk } = await opened()
-    await log.write({ seq: 1, append: [1, 2, 3, 4, 5].map((index) => entry(index)) })
-    const snapshot = await snapshotAt(log, 4)
-    await log.write({ seq: 2, append: [], snapshot, compactTo: 2 })
-    await expect(log.write({ seq: 3, append: [], ...batch(snapshot) })).rejects.toThrow(message)
-    // An index that is gone already removes nothing.
-    await log.write({ seq: 3, compactTo: 1, append: [entry(6)] })
-    disk.crash()
-    expect(await (await opened({ disk })).log.load()).toMatchObject({ firstIndex: 3, lastIndex: 6 })
-  },
-)
+it.each<[string, RegExp, (snapshot: SnapshotMeta) => Partial<WriteBatch>]>([
+  ['has an out-of-order sequence number', /comes next/, () => ({ seq: 9 })],
+  ['leaves a gap in the log', /without a gap/, () => ({ append: [entry(7)] })],
+  ['truncates compacted entries', /still holds/, () => ({ truncateFrom: 2 })],
+  ['compacts beyond the snapshot', /at most to the snapshot/, () => ({ compactTo: 5 })],
+  [
+    'compacts past the end of the log but not up to the snapshot',
+    /only at the snapshot/,
+    () => ({ truncateFrom: 3, compactTo: 3 }),
+  ],
+  [
+    'records a snapshot that is older than the current one',
+    /not older/,
+    (snapshot) => ({ snapshot: { ...snapshot, index: 3 } }),
+  ],
+  [
+    'records a snapshot that was never written',
+    /finished snapshot/,
+    (snapshot) => ({ snapshot: { ...snapshot, id: 'other' } }),
+  ],
+])('a batch is refused and changes nothing if it %s', async (_, message, batch) => {
+  const { log, disk } = await opened()
+  await log.write({ seq: 1, append: [1, 2, 3, 4, 5].map((index) => entry(index)) })
+  const snapshot = await snapshotAt(log, 4)
+  await log.write({ seq: 2, append: [], snapshot, compactTo: 2 })
+  await expect(log.write({ seq: 3, append: [], ...batch(snapshot) })).rejects.toThrow(message)
+  // An index that is gone already removes nothing.
+  await log.write({ seq: 3, compactTo: 1, append: [entry(6)] })
+  disk.crash()
+  expect(await (await opened({ disk })).log.load()).toMatchObject({ firstIndex: 3, lastIndex: 6 })
+})
 
-it.each(['ABORTED', 'CLOSED'])('a read of a snapshot ends with %s between chunks', async (code) => {
+it.each([
+  ['ABORTED', 'its signal is aborted'],
+  ['CLOSED', 'the storage closes'],
+])('a snapshot read fails with %s if %s between two chunks', async (code) => {
   const { storage, log } = await opened()
   const writer = await log.snapshotWriter(POSITION)
   for (const byte of [1, 2]) await writer.write(Uint8Array.of(byte))

@@ -2,6 +2,7 @@
 // everything after a damaged frame in it; the host would forget its votes and acknowledged writes.
 //
 // The file is written after each commit and never synced, so it may lag behind the database but is never ahead.
+// After a power failure, it may therefore not reveal damage to the latest commits.
 import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs'
 import { QuorateError } from '@quorate/core'
 import { REPLACE_DATA } from './driver.ts'

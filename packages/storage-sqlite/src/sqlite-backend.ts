@@ -1,4 +1,5 @@
 // The log backend on SQLite: a table of entries, a table of states, and one fsync per transaction.
+// It runs on the main thread, so that it stays a short example of a backend.
 import { chmodSync, existsSync, mkdirSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { QuorateError, defined } from '@quorate/core'

@@ -8,7 +8,13 @@ import { isInsecure } from './credentials.ts'
 import type { ListenOptions } from './listening.ts'
 import { positive } from './positive.ts'
 
-/** Mutual TLS options for incoming and outgoing peer connections. */
+/**
+ * Mutual TLS options for incoming and outgoing peer connections.
+ *
+ * Pass `ca`, the certificate of the CA that issued the hosts' certificates, and this host's `cert`
+ * and `key`, each as the contents of a PEM file. These three, `passphrase`, `crl` and `pfx` are the
+ * options of Node's `tls.createSecureContext`.
+ */
 export interface PeerTlsOptions extends Pick<
   TlsOptions,
   'ca' | 'cert' | 'key' | 'passphrase' | 'crl' | 'pfx'
@@ -70,7 +76,11 @@ export interface WebSocketsOptions {
    * @defaultValue `false`
    */
   readonly insecure?: boolean | undefined
-  /** Exponential backoff with full jitter between connection attempts. */
+  /**
+   * Exponential backoff with full jitter between connection attempts.
+   *
+   * @defaultValue `{ baseMs: 100, maxMs: 1_000 }`
+   */
   readonly backoff?: BackoffOptions | undefined
   /**
    * Interval between liveness checks, in milliseconds.

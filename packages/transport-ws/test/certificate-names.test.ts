@@ -8,17 +8,30 @@ import { closeHosts, host } from './rig.ts'
 afterEach(closeHosts)
 
 test.each([
-  ['DNS:b', true],
-  ['URI:https://example.org/b, DNS:b', true],
-  ['URI:quorate://c/b, DNS:z', true],
-  ['URI:quorate://c/z, DNS:b', false],
-  ['URI:quorate://other/b, DNS:b', false],
-])(
-  'speaksFor decides whether a certificate for "%s" identifies host b of cluster c',
-  (subjectaltname, isNamed) => {
-    expect(speaksFor({ subjectaltname } as PeerCertificate, 'c', 'b', undefined)).toBe(isNamed)
-  },
-)
+  ['identifies a host by its DNS name', 'DNS:b', true],
+  [
+    'identifies a host by its DNS name if its only URI is not a quorate:// URI',
+    'URI:https://example.org/b, DNS:b',
+    true,
+  ],
+  [
+    'identifies a host by its quorate:// URI even if its DNS name differs',
+    'URI:quorate://c/b, DNS:z',
+    true,
+  ],
+  [
+    'does not identify a host by its DNS name if its quorate:// URI names another host',
+    'URI:quorate://c/z, DNS:b',
+    false,
+  ],
+  [
+    'does not identify a host by its DNS name if its quorate:// URI names another cluster',
+    'URI:quorate://other/b, DNS:b',
+    false,
+  ],
+])('a certificate %s', (_name, subjectaltname, isNamed) => {
+  expect(speaksFor({ subjectaltname } as PeerCertificate, 'c', 'b', undefined)).toBe(isNamed)
+})
 
 test('a host dials with the most recently reloaded certificate', async () => {
   const ca = await authority('the authority')

@@ -100,7 +100,7 @@ describe('a host closes the connection of a peer that sends', () => {
   })
 })
 
-test('a silent peer is disconnected after exactly three consecutive checks find that it has sent nothing', async () => {
+test('a silent peer is disconnected after exactly three failed liveness checks', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '' } }, { clock })
   const b = await peer(a, 'b')
@@ -177,7 +177,7 @@ test('a peer that floods a host does not block frames between that host and othe
   expect(refused).toBeGreaterThan(0)
 })
 
-test('a bulk frame waits until the previous bulk frame is confirmed, but fast frames do not wait', async () => {
+test('a bulk-lane frame waits until the previous bulk frame is confirmed, but fast-lane frames do not wait', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await peer(a, 'b')
   let received = ''
@@ -225,7 +225,7 @@ test('a single connection between two hosts carries frames in both directions', 
   expect(news).toEqual(['b reachable', 'a reachable'])
 })
 
-test('a frame handler that closes the transport does not receive the remaining frames of the current message', async () => {
+test('no further frames of a message are delivered after the frame handler closes the transport', async () => {
   const a = webSockets({ listen: 0, peers: { b: '' } })
   const heard: string[] = []
   let closing: Promise<void> | undefined
@@ -244,7 +244,7 @@ test('a frame handler that closes the transport does not receive the remaining f
   expect(heard).toEqual(['0'])
 })
 
-test('a second connection from a connected peer is refused and triggers a ping on the first connection', async () => {
+test('a second connection from an already connected peer is refused', async () => {
   const clock = new ManualClock(setImmediate)
   const b = await host('b', { peers: { a: '' } })
   const hellos = vi.spyOn(Handshake.prototype, 'receive')

@@ -80,10 +80,14 @@ describe('a listener with an authenticate callback', () => {
   })
 
   test.each([
-    [undefined, 'UNAUTHORIZED'],
-    [{ authorization: 'bob' }, 'UNAUTHORIZED'],
-    [{ authorization: 'broken' }, 'UNAVAILABLE'],
-  ])('refuses a client whose headers are %j, and the dial fails with %s', async (headers, code) => {
+    ['UNAUTHORIZED if the client sends no credentials', undefined, 'UNAUTHORIZED'],
+    [
+      'UNAUTHORIZED if the client sends unknown credentials',
+      { authorization: 'bob' },
+      'UNAUTHORIZED',
+    ],
+    ['UNAVAILABLE if the callback throws', { authorization: 'broken' }, 'UNAVAILABLE'],
+  ])('refuses a client with %s', async (_name, headers, code) => {
     const seen = identities.length
     await expect(dial(headers)).rejects.toMatchObject({ code })
     expect(identities).toHaveLength(seen)
@@ -95,7 +99,7 @@ const dialers: [string, () => ClientDialer][] = [
   ['in a browser', () => browserDialer()],
 ]
 
-describe.each(dialers)('%s', (_name, dialer) => {
+describe.each(dialers)('%s:', (_name, dialer) => {
   test('frames arrive in order in both directions, followed by the close reason', async () => {
     const client = new Caller()
     const connection = await dialer().dial(address, client)
@@ -122,7 +126,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     ])
   })
 
-  test('timer and microtask functions are not called as methods, because browsers reject such calls', async () => {
+  test('the dialer avoids "Illegal invocation" errors by not calling timer functions as methods', async () => {
     const client = new Caller()
     const restore = asInBrowser('queueMicrotask', 'setTimeout', 'clearTimeout')
     try {

@@ -55,9 +55,9 @@ function harness(options: WebSocketsOptions): TransportHarness {
 }
 
 const test = { describe, it }
-transportConformance({ name: 'plain', test, ...harness({}) })
+transportConformance({ name: 'without a secret:', test, ...harness({}) })
 transportConformance({
-  name: 'with a secret',
+  name: 'with a secret:',
   test,
   ...harness({ secret: 'thirty-two characters of a secret' }),
 })
@@ -72,7 +72,7 @@ async function freePort(): Promise<number> {
 }
 
 clientConformance({
-  name: 'clients',
+  name: 'client connections:',
   test,
   async create() {
     const listener = webSocketListener({ port: 0 })

@@ -19,7 +19,7 @@ async function admitted(port: number): Promise<Socket | undefined> {
 }
 
 test.each(['connectionsMax', 'connectionsPerAddressMax'])(
-  '%s admits one new connection for each closed connection',
+  'a listener at its %s limit admits one new connection for each closed connection',
   async (limit) => {
     const clock = new ManualClock(setImmediate)
     const callers: Caller[] = []
@@ -49,7 +49,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
 
 // This test needs the second loopback address 127.0.0.2, which only Linux has by default.
 test.skipIf(process.platform !== 'linux')(
-  'connections from one client port to two addresses of a listener have separate handshake timeouts',
+  'two connections from the same client port to different listener addresses time out separately',
   async () => {
     const clock = new ManualClock(setImmediate)
     const listener = webSocketListener({ port: 0, host: '0.0.0.0', insecure: true })
@@ -74,7 +74,7 @@ test.skipIf(process.platform !== 'linux')(
 )
 
 test.each(['connectionsMax', 'connectionsPerAddressMax'])(
-  'when one user has filled %s, another user can evict one of the connections, but an unauthenticated client cannot',
+  'if one user holds all connections that %s allows, only a different authenticated user can displace one',
   async (limit) => {
     const identities = ['bob 1', 'bob 2', 'bob 3', undefined, 'ann 1', 'bob 4']
     const listener = webSocketListener({
@@ -107,7 +107,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
   },
 )
 
-test('sockets beyond the connection limit may wait to authenticate, but the oldest is closed when too many are waiting', async () => {
+test('the oldest unauthenticated socket is closed when too many sockets are waiting to authenticate', async () => {
   const listener = webSocketListener({ port: 0, connectionsMax: 1, authenticate: () => undefined })
   await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => new Caller())
   try {

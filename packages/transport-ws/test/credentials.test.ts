@@ -41,7 +41,7 @@ function ownServer(): ReturnType<typeof createServer> {
   return server
 }
 
-test('a peer port on all addresses is refused with an unset secret, and is closed again', async () => {
+test('a transport without a secret refuses to listen on all addresses', async () => {
   const transport = webSockets({ listen: ALL, secret: process.env['UNSET_SECRET'] })
   await expect(transport.start(context('a'), new Inbox())).rejects.toMatchObject(REFUSED)
   expect(transport.port).toBeUndefined()
@@ -50,7 +50,7 @@ test('a peer port on all addresses is refused with an unset secret, and is close
   await expect(startPeers({ listen: ALL, secret: '' })).rejects.toThrow('at least 16 bytes')
 })
 
-test('a peer port opens with a secret, certificates, insecure, or a name of loopback', async () => {
+test('a transport listens if it has a secret, TLS, the insecure option or a loopback address', async () => {
   const ca = await authority('ca')
   const tls = { ca: ca.cert, ...(await ca.issue({ uri: 'quorate://c/a' })) }
   const local = { listen: { host: 'localhost', port: 0 } }
@@ -58,7 +58,7 @@ test('a peer port opens with a secret, certificates, insecure, or a name of loop
     expect(await startPeers({ listen: ALL, ...options })).toBeGreaterThan(0)
 })
 
-test('a listener on all addresses opens only if it authenticates clients, or is insecure', async () => {
+test('a listener on all addresses starts only with client authentication or the insecure option', async () => {
   const ca = await authority('ca')
   const pair = await ca.issue({ dns: 'a' })
   const mutual = { ...pair, ca: ca.cert, requestCert: true }
@@ -76,12 +76,12 @@ test('a listener on all addresses opens only if it authenticates clients, or is 
   expect(await startListener(ALL, true)).toBeGreaterThan(0)
 })
 
-test('insecure must be a boolean, so that the string "false" does not enable it', () => {
+test('the insecure option rejects the string "false" because it is not a boolean', () => {
   for (const create of [webSockets, webSocketListener])
     expect(() => create({ insecure: 'false' as never })).toThrow('must be true or false')
 })
 
-test("a caller's server that listens on all addresses is refused, and stays open", async () => {
+test('a caller-supplied server that listens on all addresses without authentication is refused', async () => {
   const server = ownServer()
   await once(server.listen(ALL), 'listening')
   await expect(startListener({ server })).rejects.toMatchObject(REFUSED)
@@ -91,7 +91,7 @@ test("a caller's server that listens on all addresses is refused, and stays open
 
 // This test needs a network interface.
 test.skipIf(LACKS_NETWORK)(
-  "a caller's server that listens later serves loopback, and tells other clients the remedy",
+  'without authentication, a caller-supplied server that starts listening later serves only loopback clients',
   async () => {
     const server = ownServer()
     await startListener({ server })

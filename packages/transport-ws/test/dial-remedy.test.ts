@@ -20,16 +20,33 @@ beforeAll(async () => {
 })
 afterAll(() => listener.close())
 
-test.each<[string, object | undefined, string]>([
-  ['ws', undefined, 'connect with wss://'],
-  ['wss', undefined, "needs the certificate of the host's CA"],
-  ['wss', { caFile: 'ca.crt' }, 'not their paths'],
-  ['wss', { ca: 'ca.crt' }, 'not their paths'],
-  ['wss', { cert: 'ada.crt', key: 'ada.key' }, 'not their paths'],
-])(
-  'dialing a TLS listener over %s with tls set to %j fails with the hint "%s"',
-  async (scheme, tls, remedy) => {
-    const address = `${scheme}://127.0.0.1:${listener.port}`
-    await expect(webSocketDialer({ tls }).dial(address, new Caller())).rejects.toThrow(remedy)
-  },
-)
+test.each<[string, string, object | undefined, string]>([
+  ['over ws:// fails with a hint to use wss://', 'ws', undefined, 'connect with wss://'],
+  [
+    'without its CA certificate fails with a hint to supply that certificate',
+    'wss',
+    undefined,
+    "needs the certificate of the host's CA",
+  ],
+  [
+    'with a path in tls.caFile fails with a hint to pass the file contents',
+    'wss',
+    { caFile: 'ca.crt' },
+    'not their paths',
+  ],
+  [
+    'with a path in tls.ca fails with a hint to pass the file contents',
+    'wss',
+    { ca: 'ca.crt' },
+    'not their paths',
+  ],
+  [
+    'with paths in tls.cert and tls.key fails with a hint to pass the file contents',
+    'wss',
+    { cert: 'ada.crt', key: 'ada.key' },
+    'not their paths',
+  ],
+])('dialing a TLS listener %s', async (_name, scheme, tls, remedy) => {
+  const address = `${scheme}://127.0.0.1:${listener.port}`
+  await expect(webSocketDialer({ tls }).dial(address, new Caller())).rejects.toThrow(remedy)
+})

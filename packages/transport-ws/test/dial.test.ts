@@ -122,7 +122,7 @@ function addressLimits(): () => (number | undefined)[] {
     )
 }
 
-test('every second dial to a peer sets a connect timeout of 1,250 ms per IP address', async () => {
+test('a host whose dials keep failing alternates between the default timeout and 1,250 ms per IP address', async () => {
   const clock = new ManualClock(setImmediate)
   const a = await host('a', { backoff: { maxMs: 100 } }, { clock })
   // Host `b` does not list `a` as a peer, so it refuses every dial.
@@ -138,7 +138,7 @@ test('every second dial to a peer sets a connect timeout of 1,250 ms per IP addr
   expect(limits()).toEqual([undefined, 1_250, undefined, 1_250])
 })
 
-test('while dials keep failing, every second dial by a client sets a connect timeout of 1,250 ms per IP address', async () => {
+test('a client whose dials keep failing alternates between the default timeout and 1,250 ms per IP address', async () => {
   const { transport } = await host('b')
   const answer = holdLookups()
   const limits = addressLimits()
@@ -209,23 +209,23 @@ test('a client dial that is aborted during its DNS lookup leaves no pending time
   expect(clock.pending).toBe(0)
 })
 
-test.each([undefined, 300])(
-  'a client that dials again reuses the DNS lookup that is still in flight (timeoutMs: %s)',
-  async (timeoutMs) => {
-    const url = await namedListener()
-    const answer = holdLookups()
-    const dialer = webSocketDialer({ clock: new ManualClock(setImmediate), timeoutMs })
-    const stop = new AbortController()
-    const abandoned = dialer.dial(url, new Caller(), { signal: stop.signal })
-    stop.abort()
-    await expect(abandoned).rejects.toMatchObject({ code: 'ABORTED' })
-    // The first round reuses the lookup of the aborted dial. The second round needs a new lookup,
-    // because results are not cached.
-    for (const lookups of [1, 2]) {
-      const dials = [dialer.dial(url, new Caller()), dialer.dial(url, new Caller())]
-      expect(dns.lookup).toHaveBeenCalledTimes(lookups)
-      answer()
-      for (const connection of await Promise.all(dials)) connection.close()
-    }
-  },
-)
+test.each([
+  ['the default timeout', undefined],
+  ['an explicit timeout', 300],
+])('a client with %s reuses a pending DNS lookup when it dials again', async (_name, timeoutMs) => {
+  const url = await namedListener()
+  const answer = holdLookups()
+  const dialer = webSocketDialer({ clock: new ManualClock(setImmediate), timeoutMs })
+  const stop = new AbortController()
+  const abandoned = dialer.dial(url, new Caller(), { signal: stop.signal })
+  stop.abort()
+  await expect(abandoned).rejects.toMatchObject({ code: 'ABORTED' })
+  // The first round reuses the lookup of the aborted dial. The second round needs a new lookup,
+  // because results are not cached.
+  for (const lookups of [1, 2]) {
+    const dials = [dialer.dial(url, new Caller()), dialer.dial(url, new Caller())]
+    expect(dns.lookup).toHaveBeenCalledTimes(lookups)
+    answer()
+    for (const connection of await Promise.all(dials)) connection.close()
+  }
+})

@@ -36,13 +36,16 @@ function verdicts(dialer: Hello, isResponding: boolean, timesMs: readonly number
   })
 }
 
-test('a second dial by the process that is already connected is not refused as a duplicate', () => {
+test('a second dial by an already connected process is not refused as a duplicate', () => {
   expect(verdicts(hello(1, 'disk-1'), true, [0])).toEqual(['accepted'])
 })
 
-test.each(['disk-1', 'disk-2'])(
-  'a second process on %s is refused while the connected process responds to pings',
-  (disk) => {
+test.each([
+  ['the same disk', 'disk-1'],
+  ['a different disk', 'disk-2'],
+])(
+  'a second process with the same host ID and %s is refused while the first responds to pings',
+  (_name, disk) => {
     expect(verdicts(hello(2, disk), true, [0, 100, 60_000])).toEqual([
       'CONFLICT',
       'UNAUTHORIZED',
@@ -51,7 +54,7 @@ test.each(['disk-1', 'disk-2'])(
   },
 )
 
-test('a process that restarted on the same disk replaces the old connection after that connection has been silent for one second', () => {
+test('a process restarted on the same disk replaces its old connection after one second of silence', () => {
   expect(verdicts(hello(2, 'disk-1'), false, [0, 999, 1_000])).toEqual([
     'CONFLICT',
     'CONFLICT',
@@ -59,7 +62,7 @@ test('a process that restarted on the same disk replaces the old connection afte
   ])
 })
 
-test('after a peer refuses a process as a duplicate, the process temporarily rejects handshakes with a restarted instance of that peer', () => {
+test('after a peer refuses a process as a duplicate and then restarts, the process temporarily refuses to connect to it', () => {
   const clock = new ManualClock(setImmediate)
   const duplicates = new Duplicates(clock, 1_000)
   const [refusing, restarted] = [hello(1, 'disk-1'), hello(2, 'disk-1')]
@@ -71,6 +74,6 @@ test('after a peer refuses a process as a duplicate, the process temporarily rej
   duplicates.checkOwnTurn(restarted)
 })
 
-test('a process on a different disk does not replace a connected process that is silent for eight seconds', () => {
+test('a process on a different disk cannot replace a connected process, even after eight seconds of silence', () => {
   expect(verdicts(hello(2, 'disk-2'), false, [0, 8_000])).toEqual(['CONFLICT', 'CONFLICT'])
 })

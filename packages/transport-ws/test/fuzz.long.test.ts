@@ -162,18 +162,19 @@ test.each(DECODERS)(
 const corpus = readFileSync(new URL('testdata/corpus.txt', import.meta.url), 'utf8')
   .split('\n')
   .filter((line) => line !== '' && !line.startsWith('#'))
-  .map((line) => line.split(' ') as [string, string, string, string])
+  .map((line): [string, string, string, string, string] => {
+    const [decoder, expected, ...words] = line.split(' ') as [string, string, ...string[]]
+    const hex = words.pop()!
+    return [decoder, expected === 'ok' ? 'accepts' : 'refuses', words.join(' '), expected, hex]
+  })
 
-test.each(corpus)(
-  'the corpus: the %s decoder gives the result "%s" for the input %s',
-  (decoder, expected, _what, hex) => {
-    const bytes = new Uint8Array(Buffer.from(hex === '-' ? '' : hex, 'hex'))
-    const decoders = decoder === 'batch' ? [batch, connection] : [handshake]
-    expect(decoders.map((decode) => decode(bytes))).toEqual(decoders.map(() => expected))
-  },
-)
+test.each(corpus)('the %s decoder %s %s', (decoder, _verb, _what, expected, hex) => {
+  const bytes = new Uint8Array(Buffer.from(hex === '-' ? '' : hex, 'hex'))
+  const decoders = decoder === 'batch' ? [batch, connection] : [handshake]
+  expect(decoders.map((decode) => decode(bytes))).toEqual(decoders.map(() => expected))
+})
 
-test('decoders handle messages that are truncated at any byte or have any one bit flipped', () => {
+test('decoders throw no unexpected error if a message is truncated at any byte or has any one bit flipped', () => {
   const make = fuzzer(7)
   for (let round = 0; round < 40; round++) {
     for (const [decode, message] of [
@@ -206,7 +207,7 @@ test('a batch with more than BATCH_FRAMES_MAX frames is refused, even if the fra
   expect(batch(new Uint8Array(BATCH_FRAMES_MAX + 1))).toBe('refused')
 })
 
-test('printable escapes and truncates untrusted text so that the text cannot forge a log line', () => {
+test('printable() escapes and truncates untrusted text so that the text cannot forge a log line', () => {
   expect(printable('\n[FATAL] fake\u001b[31m\u0000\u202e')).toBe(
     '\\u000a[FATAL] fake\\u001b[31m\\u0000\\u202e',
   )

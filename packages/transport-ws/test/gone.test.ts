@@ -18,11 +18,11 @@ async function listen(onSocket: (socket: Socket, server: Server) => void): Promi
 }
 
 test.each([
-  { side: 'dialed', at: 0 },
-  { side: 'accepted', at: 1 },
+  ['dialed', 0],
+  ['accepted', 1],
 ])(
-  'the host that $side the connection reports its peer as gone when the peer’s port closes',
-  async ({ at }) => {
+  'the host that %s the connection reports its peer as gone when the peer’s port closes',
+  async (_side, at) => {
     const hosts = await cluster(['a', 'b'])
     const [stays, ends] = [hosts[at]!, hosts[1 - at]!]
     await stays.inbox.until(`${ends.id} reachable`)

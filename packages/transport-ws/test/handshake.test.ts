@@ -126,7 +126,7 @@ describe('the handshake is refused with a reason if', () => {
   })
 })
 
-describe('with a secret,', () => {
+describe('with a secret:', () => {
   const both: [SideOptions, SideOptions] = [{ secret: SECRET }, { secret: SECRET }]
 
   test('flipping any bit of any message fails the handshake', () => {
@@ -181,7 +181,7 @@ describe('with a secret,', () => {
     expect(acceptor.receive(encodeProof(proven.proof)).refusal?.code).toBe('UNAUTHORIZED')
   })
 
-  test('an authenticated message is rejected if it is reordered, replayed, returned to its sender or sent on another connection', () => {
+  test('an authenticated message is rejected if it is reordered, replayed, reflected or sent on another connection', () => {
     const { dialer, acceptor } = run(...pair(...both))
     const sealed = (fill: number): Uint8Array => {
       const message = new Uint8Array(20 + TAG_BYTES).fill(fill)

@@ -43,14 +43,14 @@ test('a peer that reconnects with different storage is refused until setPeer is 
 
 test.each([
   [
-    'reported to onUnknownPeer if it names a replicated store in which both hosts have taken part',
+    'reported to onUnknownPeer if both hosts have shared a replicated store',
     'the secret of this cluster',
     ['kv'],
     /no peer/,
     ['b: kv'],
   ],
   [
-    'not reported to onUnknownPeer if it names no replicated store in which both hosts have taken part',
+    'not reported to onUnknownPeer if the hosts have shared no replicated store',
     'the secret of this cluster',
     [],
     /no peer/,
@@ -63,7 +63,7 @@ test.each([
     /no secret/,
     [],
   ],
-])('an unknown host is refused, and is %s', async (_, secret, stores, refusal, expected) => {
+])('an unknown host is %s', async (_, secret, stores, refusal, expected) => {
   const a = await host('a', { secret: 'the secret of this cluster' })
   const reported = new Set<string>()
   const onUnknownPeer = (peer: string, names: string[]): void =>
@@ -74,7 +74,7 @@ test.each([
   expect([[...reported], a.inbox.lines]).toEqual([expected, []])
 })
 
-test('calling setPeer for a peer with a live connection does not let the peer reconnect with different storage', async () => {
+test('setPeer does not let a peer with a live connection reconnect with different storage', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
   await b.inbox.until('a reachable')
@@ -117,7 +117,7 @@ test('a rejoining host is accepted with new storage, but not with an older copy 
   expect(older.inbox.lines).toEqual([])
 })
 
-test('a new process with the same epoch as an earlier process is refused, because it must be running on a copy of the disk', async () => {
+test('a restarted peer whose start counter has not increased is refused as an old copy of its disk', async () => {
   const a = await host('a', { peers: { b: '' } })
   const start = (): Promise<TestHost> =>
     host('b', { peers: { a: a.url }, ...quick }, { store: 'disk', epoch: 5 })
@@ -186,9 +186,9 @@ async function acceptsSecond(a: TestHost): Promise<boolean> {
 test.each([
   ['the same storage', { store: 'second', epoch: 1 }],
   ['different storage', { store: 'first', epoch: 7 }],
-  ['different storage and rejoin set', { store: 'first', epoch: 7, rejoin: true }],
+  ['different storage and the rejoin flag', { store: 'first', epoch: 7, rejoin: true }],
 ])(
-  'a late handshake from a peer’s earlier process does not replace the connection to its newer process (the earlier process has %s)',
+  'a late handshake from a peer’s old process with %s does not disconnect the new process',
   async (_, earlier) => {
     const a = await patient()
     const late = await begin(a, earlier)
@@ -198,7 +198,7 @@ test.each([
   },
 )
 
-test('calling setPeer during the handshake of a dead process lets the peer reconnect with different storage', async () => {
+test('a peer may reconnect with different storage if setPeer was called during a handshake with its dead process', async () => {
   const a = await patient()
   const late = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('b', '')
@@ -208,7 +208,7 @@ test('calling setPeer during the handshake of a dead process lets the peer recon
   expect(await acceptsSecond(a)).toBe(true)
 })
 
-test('calling setPeer during the handshake of a live peer neither aborts the handshake nor permits different storage later', async () => {
+test('calling setPeer during a live peer’s handshake does not let the peer change its storage', async () => {
   const a = await patient()
   const slow = await begin(a, { store: 'first', epoch: 7 })
   a.transport.setPeer('b', '')
@@ -259,7 +259,7 @@ async function dialing(
   return { dialer, ws, end: () => answer(proof as Buffer) }
 }
 
-test('in a handshake, a late response from a peer’s earlier process does not replace the connection to its newer process', async () => {
+test('a late handshake response from a peer’s old process does not disconnect the new process', async () => {
   // The ID of the dialing host must sort after `b`. Otherwise that host would refuse incoming
   // connections from `b` while its own handshake is in flight.
   const { dialer, ws, end } = await dialing('c', { store: 'first', epoch: 7, rejoin: true })
@@ -338,7 +338,7 @@ test('calling setPeer while a dead connection is still open lets the peer reconn
   expect(next.inbox.lines).toEqual(['a reachable'])
 })
 
-test('when a peer replaces its dead connection after a setPeer call, the host remembers the peer’s new storage', async () => {
+test('a host remembers the new storage of a peer that reconnects after setPeer', async () => {
   const a = await host('a', { secret, peers: { b: '' }, checkIntervalMs: 200 })
   const { ws } = await byHand(a, 'b')
   onTestFinished(() => ws.terminate())

@@ -35,7 +35,7 @@ test('a client and a listener exchange frames when frameBytesMax is Number.MAX_S
 })
 
 test.each(['fast', 'bulk'] as const)(
-  'a frame that is larger than the send queue is sent even if a small frame is already queued (%s lane)',
+  'a frame larger than the send queue is sent on the %s lane even if a small frame is already queued',
   async (lane) => {
     const small = { limits: resolveLimits({ sendQueueBytesMax: 10_000 }) }
     const b = await host('b', { peers: { a: '' } }, small)

@@ -104,7 +104,7 @@ test('a short-lived connection does not reset the backoff', () => {
   expect(dials.at(-1)! - lostAt).toBeLessThan(100)
 })
 
-describe('with two connections to a peer,', () => {
+describe('with two connections to a peer:', () => {
   // Returns whether `host` lets a second connection replace the first one. `first` and `second` say
   // who dialed each connection: 'us' is `host`, and 'them' is `peer`.
   const decide = (
@@ -149,7 +149,7 @@ describe('with two connections to a peer,', () => {
     expect(news).toHaveLength(3)
   })
 
-  test('the host whose name sorts first refuses an incoming connection during the handshake of its outgoing connection', () => {
+  test('the host whose name sorts first refuses an incoming connection during its own outgoing handshake', () => {
     const { link } = rig('a', 'b')
     link.handshaking = true
     expect(link.admits('them', instance)).toBe(false)
@@ -191,7 +191,7 @@ test('a peer is not dialed if its address is cleared before the scheduled dial',
   expect(dials).toEqual([])
 })
 
-describe('after repeated failed dials,', () => {
+describe('after repeated failed dials:', () => {
   /** Creates a link whose backoff has reached its maximum. */
   function tired(host: string, peer: string) {
     const clock = new ManualClock(setImmediate)
@@ -218,22 +218,29 @@ describe('after repeated failed dials,', () => {
   // A connection that lasts 5,000 ms resets the backoff from 1,000 ms to 100 ms. Host c waits
   // another 300 ms, because its name sorts after b.
   test.each([
-    ['a', 4_999, 1_000],
-    ['a', 5_000, 100],
-    ['c', 5_000, 400],
-  ])(
-    'host %s loses its connection to host b after %i ms, and redials %i ms later',
-    (host, lastedMs, expected) => {
-      const { clock, link, nextWait } = tired(host, 'b')
-      const each = channel('them')
-      clock.advance(50)
-      link.adopt(each)
-      expect(clock.pending).toBe(0)
-      clock.advance(lastedMs)
-      link.lost(each)
-      expect(nextWait()).toBe(expected)
-    },
-  )
+    [
+      'a connection that lasts just under five seconds does not reset the backoff',
+      'a',
+      4_999,
+      1_000,
+    ],
+    ['a connection that lasts five seconds resets the backoff', 'a', 5_000, 100],
+    [
+      'the host whose name sorts last still waits an extra 300 ms once its backoff is reset',
+      'c',
+      5_000,
+      400,
+    ],
+  ])('%s', (_name, host, lastedMs, expected) => {
+    const { clock, link, nextWait } = tired(host, 'b')
+    const each = channel('them')
+    clock.advance(50)
+    link.adopt(each)
+    expect(clock.pending).toBe(0)
+    clock.advance(lastedMs)
+    link.lost(each)
+    expect(nextWait()).toBe(expected)
+  })
 
   test('setting a new address triggers an immediate dial and resets the backoff', () => {
     const { link, nextWait } = tired('a', 'b')

@@ -49,7 +49,7 @@ test('a peer that reads a little between liveness checks stays connected', () =>
   }
 })
 
-test('a receiver sends unsolicited pongs, one at a time, even if its socket is full', () => {
+test('a receiver sends one unsolicited pong at a time, even if its send buffer is full', () => {
   const { socket, reports, check } = watched()
   socket.writableNeedDrain = true
   const receive = (): number => {
@@ -62,7 +62,7 @@ test('a receiver sends unsolicited pongs, one at a time, even if its socket is f
   expect(receive()).toBe(2)
 })
 
-test('bytes received while the send buffer was empty do not count toward the limit on bytes that may arrive without a pong', () => {
+test('a peer with a late pong is not disconnected for data that it sent while the local send buffer was empty', () => {
   const { socket, check } = watched()
   socket.bytesRead += 40_000_000
   check()
@@ -73,9 +73,12 @@ test('bytes received while the send buffer was empty do not count toward the lim
   }
 })
 
-test.each([16_777_216, 67_108_864])(
-  'a peer whose pongs are queued behind its data is disconnected only after it has sent frameBytesMax (%i) plus about 16 MiB',
-  (frameBytesMax) => {
+test.each([
+  ['16 MiB', 16_777_216],
+  ['64 MiB', 67_108_864],
+])(
+  'a peer that sends no pong is disconnected after sending about 16 MiB more than the frame size limit of %s',
+  (_name, frameBytesMax) => {
     const { socket, check } = watched(frameBytesMax)
     Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
     check()
@@ -230,7 +233,7 @@ describe('over a 230 kbit/s link, the connection to a host stays open', () => {
     return events
   }
 
-  test('when messages are just below the ping spacing (a sender pings once per 256 KiB sent) and the receiver sends no unsolicited pongs', async () => {
+  test('when messages are just under 256 KiB and the receiver sends no unsolicited pongs', async () => {
     const frames = Array.from({ length: 8 }, () => new Uint8Array(250_000))
     expect(await eventsOf(frames, false)).toEqual(['b reachable'])
   })
@@ -240,61 +243,61 @@ describe('over a 230 kbit/s link, the connection to a host stays open', () => {
   })
 })
 
-describe.each(['there', 'back'] as const)(
-  'while a large frame waits in a stalled proxy (direction: %s),',
-  (slow) => {
-    const large = new Uint8Array(16_000_000)
-    // A ping follows each of these frames. The resulting 70 pongs wait behind the large frame. With
-    // its automatic pongs, the `ws` library would close the connection once 60 pongs are pending.
-    const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
-    const signal = AbortSignal.abort()
-    afterEach(closeHosts)
+describe.each([
+  ['to the server', 'there'],
+  ['to the client', 'back'],
+] as const)('while a large frame on its way %s is stuck in a proxy:', (_name, slow) => {
+  const large = new Uint8Array(16_000_000)
+  // A ping follows each of these frames. The resulting 70 pongs wait behind the large frame. With
+  // its automatic pongs, the `ws` library would close the connection once 60 pongs are pending.
+  const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
+  const signal = AbortSignal.abort()
+  afterEach(closeHosts)
 
-    test('the host that sent it keeps receiving frames, and the large frame eventually arrives', async () => {
-      const clock = new ManualClock(setImmediate)
-      const b = await host('b', { peers: { a: '' } }, { clock })
-      const line = await lineTo(b.transport.port!, slow)
-      const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
-      clock.advance(0)
-      await a.inbox.until('b reachable')
-      const [from, to] = slow === 'there' ? [a, b] : [b, a]
-      const lost = `${to.id} unreachable`
-      line.slow = true
-      from.transport.send(to.id, large)
-      for (const frame of others) to.transport.send(from.id, frame)
-      await from.inbox.until((lines) => lines.includes(lost) || lines.length > others.length)
-      expect(from.inbox.lines).not.toContain(lost)
-      line.slow = false
-      line.carry(Infinity)
-      await to.inbox.until(`${from.id}:${large.length} bytes`)
-      await Promise.all([a, b].map((each) => each.transport.close({ signal })))
-      await line.close()
-    })
+  test('the sender keeps receiving frames on a peer connection', async () => {
+    const clock = new ManualClock(setImmediate)
+    const b = await host('b', { peers: { a: '' } }, { clock })
+    const line = await lineTo(b.transport.port!, slow)
+    const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
+    clock.advance(0)
+    await a.inbox.until('b reachable')
+    const [from, to] = slow === 'there' ? [a, b] : [b, a]
+    const lost = `${to.id} unreachable`
+    line.slow = true
+    from.transport.send(to.id, large)
+    for (const frame of others) to.transport.send(from.id, frame)
+    await from.inbox.until((lines) => lines.includes(lost) || lines.length > others.length)
+    expect(from.inbox.lines).not.toContain(lost)
+    line.slow = false
+    line.carry(Infinity)
+    await to.inbox.until(`${from.id}:${large.length} bytes`)
+    await Promise.all([a, b].map((each) => each.transport.close({ signal })))
+    await line.close()
+  })
 
-    test('the client or server that sent it keeps receiving frames, and the large frame eventually arrives', async () => {
-      const clock = new ManualClock(setImmediate)
-      const [server, client] = [new Caller(), new Caller()]
-      const queueBytesMax = 32_000_000
-      const listener = webSocketListener({ port: 0, queueBytesMax })
-      await listener.start(context('a', { clock }), (connection) => {
-        server.connection = connection
-        return server
-      })
-      const line = await lineTo(listener.port!, slow)
-      const dialer = webSocketDialer({ clock, queueBytesMax })
-      client.connection = await dialer.dial(`ws://127.0.0.1:${line.port}`, client)
-      const [from, to] = slow === 'there' ? [client, server] : [server, client]
-      const ends = (): string[] => from.lines.filter((each) => each.startsWith('closed'))
-      line.slow = true
-      from.connection!.send(large)
-      for (const frame of others) to.connection!.send(frame)
-      await from.until((lines) => ends().length > 0 || lines.length === others.length)
-      expect(ends()).toEqual([])
-      line.slow = false
-      line.carry(Infinity)
-      await to.until(`${large.length} bytes`)
-      await listener.close({ signal })
-      await line.close()
+  test('the sender keeps receiving frames on a client connection', async () => {
+    const clock = new ManualClock(setImmediate)
+    const [server, client] = [new Caller(), new Caller()]
+    const queueBytesMax = 32_000_000
+    const listener = webSocketListener({ port: 0, queueBytesMax })
+    await listener.start(context('a', { clock }), (connection) => {
+      server.connection = connection
+      return server
     })
-  },
-)
+    const line = await lineTo(listener.port!, slow)
+    const dialer = webSocketDialer({ clock, queueBytesMax })
+    client.connection = await dialer.dial(`ws://127.0.0.1:${line.port}`, client)
+    const [from, to] = slow === 'there' ? [client, server] : [server, client]
+    const ends = (): string[] => from.lines.filter((each) => each.startsWith('closed'))
+    line.slow = true
+    from.connection!.send(large)
+    for (const frame of others) to.connection!.send(frame)
+    await from.until((lines) => ends().length > 0 || lines.length === others.length)
+    expect(ends()).toEqual([])
+    line.slow = false
+    line.carry(Infinity)
+    await to.until(`${large.length} bytes`)
+    await listener.close({ signal })
+    await line.close()
+  })
+})

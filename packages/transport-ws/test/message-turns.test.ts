@@ -9,7 +9,7 @@ import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
 import { Caller, context } from './rig.ts'
 
-test('a client that the listener has paused receives pongs and is not disconnected for being silent', async () => {
+test('a client is not disconnected for silence while the listener has paused reading from it', async () => {
   const [caller, clock] = [new Caller(), new ManualClock(setImmediate)]
   const responses = fairPool(1_000_000, clock)
   const budget = requestBudget(responses, clock, 1)

@@ -23,7 +23,7 @@ function noticesAt({ inbox }: TestHost): Log {
 const rejection = ({ log }: TestHost): Promise<void> =>
   log.until((lines) => lines.some((line) => line.includes('a notice was rejected')))
 
-test('a notice is ignored if it is not signed with a shared secret, is replayed, or was sent before its sender restarted', async () => {
+test('a watchdog notice is ignored if it is wrongly signed, replayed or from before the sender’s restart', async () => {
   const secret = 'a secret of this cluster'
   const a = await host('a', { secret, peers: { b: '' } })
   const b = await host('b', { secret: ['the next secret of this cluster', secret] })
@@ -42,7 +42,7 @@ test('a notice is ignored if it is not signed with a shared secret, is replayed,
   expect(notices.lines).toEqual(['b:first', 'b:last'])
 })
 
-test('with TLS, a notice is rejected unless the certificate identifies its sender', async () => {
+test('with TLS, a watchdog notice is rejected unless the certificate identifies its sender', async () => {
   const ca = await authority('the CA')
   const tlsOf = async (id: string) => ({
     ca: ca.cert,

@@ -69,7 +69,7 @@ describe('option validation', () => {
       [0, -1, Number.NaN, Number.POSITIVE_INFINITY].map((value) => ({ [name]: value })),
     )
 
-  test('rejects an unknown key within listen, so that a misspelt "port" does not select a random port', () => {
+  test('rejects an unknown key in the listen option', () => {
     const misspelt = { host: '127.0.0.1', prot: 0 }
     expect(() => webSockets({ listen: misspelt })).toThrow(invalid)
     const address = { address: '127.0.0.1', family: 'IPv4', port: 0 }
@@ -90,12 +90,15 @@ describe('option validation', () => {
     }
   })
 
-  test.each([...limits, ...times, ...sizes, 'waitingBytesMax', 'unknown'])(
-    'rejects the listener option %s with the value 0 before a client connects',
-    async (name) => {
-      await expect(listen({ [name]: 0 })).rejects.toEqual(invalid)
-    },
-  )
+  test.each<[string, string]>([
+    ...[...limits, ...times, ...sizes, 'waitingBytesMax'].map((name): [string, string] => [
+      `0 for the listener option ${name}`,
+      name,
+    ]),
+    ['an unknown listener option', 'unknown'],
+  ])('rejects %s', async (_label, name) => {
+    await expect(listen({ [name]: 0 })).rejects.toEqual(invalid)
+  })
 
   test.each([70_000, -1, 1.5])('rejects the port %d', async (port) => {
     await expect(listen({ port })).rejects.toEqual(invalid)
@@ -106,27 +109,24 @@ describe('option validation', () => {
     await host('a', { listen: '0' as never })
   })
 
-  test.each([false, null])('accepts %s for listen, which opens no port', async (none) => {
+  test.each([false, null])('treats listen: %s as a request to open no port', async (none) => {
     const { transport } = await host('a', { listen: none as never })
     expect(transport.port).toBeUndefined()
   })
 
-  test.each([false, null])(
-    'accepts %s for a server option, and opens a port of its own',
-    async (none) => {
-      const where = { port: 0, server: none as never }
-      const { transport } = await host('a', { listen: where })
-      const { listener } = await listen(where)
-      expect([transport.port, listener.port]).not.toContain(undefined)
-    },
-  )
+  test.each([false, null])('treats server: %s as if no server were supplied', async (none) => {
+    const where = { port: 0, server: none as never }
+    const { transport } = await host('a', { listen: where })
+    const { listener } = await listen(where)
+    expect([transport.port, listener.port]).not.toContain(undefined)
+  })
 
   test.each([
-    ['wss://127.0.0.1', undefined],
-    ['ws://127.0.0.1', {}],
-    ['http://127.0.0.1', undefined],
-    ['nonsense', undefined],
-  ])('rejects the peer address %s when tls is %j, both in peers and in setPeer', (url, tls) => {
+    ['a wss:// peer address without the tls option', 'wss://127.0.0.1', undefined],
+    ['a ws:// peer address with the tls option', 'ws://127.0.0.1', {}],
+    ['an http:// peer address', 'http://127.0.0.1', undefined],
+    ['a peer address that is not a URL', 'nonsense', undefined],
+  ])('rejects %s', (_name, url, tls) => {
     expect(() => webSockets({ tls, peers: { b: url } })).toThrow(invalid)
     expect(() => webSockets({ tls }).setPeer('b', url)).toThrow(invalid)
   })
@@ -137,7 +137,7 @@ describe('option validation', () => {
     expect(() => webSockets().setPeer('a/b', '')).toThrow(refused)
   })
 
-  test('rejects a secret under 16 bytes, more than four secrets, and a reload that adds a secret to a transport without one', () => {
+  test('rejects a secret under 16 bytes and a list of more than four secrets', () => {
     const secrets = ['1', '2', '3', '4', '5'].map((digit) => digit.repeat(16))
     const authenticated = (secret: WebSocketsOptions['secret']): boolean =>
       webSockets({ secret }).supports.authenticated
@@ -153,12 +153,12 @@ describe('option validation', () => {
     expect(() => webSockets().reload({ secret: secrets[0] })).toThrow(invalid)
   })
 
-  test('rejects a number as a secret, which is how a configuration parser may read an all-digit secret', () => {
+  test('rejects a number as a secret', () => {
     expect(() => webSockets({ secret: 123_456 as never })).toThrow(invalid)
   })
 })
 
-describe.each(['transport', 'listener'] as const)('the network endpoint of a %s', (of) => {
+describe.each(['transport', 'listener'] as const)('a %s', (of) => {
   const open = async (where: WebSocketListenerOptions, more: object = {}) => {
     if (of === 'listener') {
       const { listener, clock, log } = await listen({ ...where, ...more })
@@ -180,7 +180,7 @@ describe.each(['transport', 'listener'] as const)('the network endpoint of a %s'
     ])
   })
 
-  test('accepts upgrades only on its path, and does not close an HTTP server that the caller supplied', async () => {
+  test('accepts WebSocket upgrades only on its configured path', async () => {
     const { server } = await serve()
     const { part } = await open({ server, path: '/peers' })
     const statuses = []
@@ -196,42 +196,51 @@ describe.each(['transport', 'listener'] as const)('the network endpoint of a %s'
   })
 
   test.each([
-    [{}, true, of === 'transport' ? 64 : 1_000],
-    [{}, false, of === 'transport' ? 256 : 10_000],
-    [{ connectionsPerAddressMax: 2 }, true, 2],
-    [{ connectionsMax: 3 }, false, 3],
-  ])(
-    'with options %j (clients share one IP address: %s) admits %i connections',
-    async (options, isOneAddress, expected) => {
-      const server = createServer()
-      const { log } = await open({ server }, options)
-      let arrived = 0
-      while (log.lines.length === 0 && arrived <= expected) {
-        // This fake socket is never connected. It ignores `end`, so it keeps counting as open.
-        const socket = Object.assign(new Socket(), { end() {} })
-        arrived++
-        Object.defineProperty(socket, 'remoteAddress', { value: isOneAddress ? '' : `${arrived}` })
-        server.emit('upgrade', { url: '/', headers: {}, socket }, socket, Buffer.alloc(0))
-      }
-      expect([arrived - 1, log.lines.length]).toEqual([expected, 1])
-    },
-  )
+    [
+      `${of === 'transport' ? '64' : '1,000'} connections from one IP address by default`,
+      {},
+      true,
+      of === 'transport' ? 64 : 1_000,
+    ],
+    [
+      `${of === 'transport' ? '256' : '10,000'} connections in total by default`,
+      {},
+      false,
+      of === 'transport' ? 256 : 10_000,
+    ],
+    [
+      'connectionsPerAddressMax connections from one IP address',
+      { connectionsPerAddressMax: 2 },
+      true,
+      2,
+    ],
+    ['connectionsMax connections in total', { connectionsMax: 3 }, false, 3],
+  ])('admits at most %s', async (_name, options, isOneAddress, expected) => {
+    const server = createServer()
+    const { log } = await open({ server }, options)
+    let arrived = 0
+    while (log.lines.length === 0 && arrived <= expected) {
+      // This fake socket is never connected. It ignores `end`, so it keeps counting as open.
+      const socket = Object.assign(new Socket(), { end() {} })
+      arrived++
+      Object.defineProperty(socket, 'remoteAddress', { value: isOneAddress ? '' : `${arrived}` })
+      server.emit('upgrade', { url: '/', headers: {}, socket }, socket, Buffer.alloc(0))
+    }
+    expect([arrived - 1, log.lines.length]).toEqual([expected, 1])
+  })
 
   test.each([
-    [undefined, 5_000],
-    [700, 700],
-  ])(
-    'with handshakeTimeoutMs %s waits %i ms before it closes a socket that sends nothing',
-    async (handshakeTimeoutMs, ms) => {
-      const { part, clock, log } = await open({}, { handshakeTimeoutMs })
-      const { closed } = await raw(part.port!)
-      await clock.until(2)
-      expect(around(clock, ms, () => log.lines.length)).toEqual([0, 1])
-      await closed
-    },
-  )
+    ['five seconds by default', undefined, 5_000],
+    ['the configured handshakeTimeoutMs', 700, 700],
+  ])('closes a silent socket after %s', async (_name, handshakeTimeoutMs, ms) => {
+    const { part, clock, log } = await open({}, { handshakeTimeoutMs })
+    const { closed } = await raw(part.port!)
+    await clock.until(2)
+    expect(around(clock, ms, () => log.lines.length)).toEqual([0, 1])
+    await closed
+  })
 
-  test('cannot be started twice, and releases its port on close even if a connected socket has sent nothing', async () => {
+  test('releases its port on close even if a silent socket is still connected', async () => {
     const { part, clock } = await open({})
     await expect(part.start(context('a'), new Inbox() as never)).rejects.toThrow(TypeError)
     const { closed } = await raw(part.port!)
@@ -243,9 +252,9 @@ describe.each(['transport', 'listener'] as const)('the network endpoint of a %s'
 
 describe('a transport', () => {
   test.each([
-    [undefined, 3_000],
-    [500, 500],
-  ])('with checkIntervalMs %s runs a liveness check every %i ms', async (checkIntervalMs, ms) => {
+    ['every three seconds by default', undefined, 3_000],
+    ['at the configured checkIntervalMs', 500, 500],
+  ])('runs a liveness check %s', async (_name, checkIntervalMs, ms) => {
     const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } })
     const a = await host('a', { peers: { b: b.url }, checkIntervalMs }, { clock })
@@ -261,10 +270,18 @@ describe('a transport', () => {
   })
 
   test.each([
-    [undefined, [100, 200, 400, 800, 1_000, 1_000]],
-    [{ maxMs: 10_000 }, [100, 200, 400, 800, 1_600, 3_200, 6_400, 10_000]],
-    [{ baseMs: 30, maxMs: 100 }, [30, 60, 100, 100]],
-  ])('with backoff %j limits successive redial delays to %j ms', async (backoff, expected) => {
+    ['from 100 ms up to one second by default', undefined, [100, 200, 400, 800, 1_000, 1_000]],
+    [
+      'from 100 ms up to the configured backoff.maxMs',
+      { maxMs: 10_000 },
+      [100, 200, 400, 800, 1_600, 3_200, 6_400, 10_000],
+    ],
+    [
+      'from the configured backoff.baseMs up to backoff.maxMs',
+      { baseMs: 30, maxMs: 100 },
+      [30, 60, 100, 100],
+    ],
+  ])('doubles its maximum redial delay %s', async (_name, backoff, expected) => {
     const clock = new ManualClock(setImmediate)
     const { url } = await serve(createServer((_, response) => void response.writeHead(500).end()))
     const random = { ...createRandom(1), fraction: () => 1, fork: () => random }
@@ -278,7 +295,7 @@ describe('a transport', () => {
     expect(timers.mock.calls.map(([ms]) => ms)).toEqual(expected.flatMap((ms) => [77, ms]))
   })
 
-  test('accepts setPeer before start, never dials itself, and dials a peer’s updated address', async () => {
+  test('applies setPeer calls both before and after start', async () => {
     const [b, c] = [await host('b', { peers: { a: '' } }), await host('c', { peers: { a: '' } })]
     const clock = new ManualClock(setImmediate)
     const a = webSockets({ peers: { a: b.url, removed: b.url, c: '' } })
@@ -335,7 +352,7 @@ describe('a transport', () => {
     expect(values['connections']).toBe(0)
   })
 
-  test('with tls refuses a peer without a certificate, even on an HTTP server that the caller supplied', async () => {
+  test('that uses TLS refuses a peer without a certificate, even on a caller-supplied HTTP server', async () => {
     const ca = await authority('ours')
     const tls = { ca: ca.cert, ...(await ca.issue({ uri: 'quorate://c/b' })) }
     const { server, url } = await serve()
@@ -364,18 +381,18 @@ describe('a transport', () => {
 
 describe('a listener', () => {
   test.each([
-    [undefined, 10_000],
-    [500, 500],
-  ])('with checkIntervalMs %s runs a liveness check every %i ms', async (checkIntervalMs, ms) => {
+    ['every ten seconds by default', undefined, 10_000],
+    ['at the configured checkIntervalMs', 500, 500],
+  ])('runs a liveness check %s', async (_name, checkIntervalMs, ms) => {
     const { listener, clock, caller } = await listen({ checkIntervalMs })
     await upgraded(listener.port!)
     expect(around(clock, 4 * ms, () => caller.lines.length)).toEqual([0, 1])
   })
 
   test.each([
-    [{}, 8_192],
-    [{ frameBytesMax: 100 }, 100],
-  ])('with options %j accepts frames of at most %i bytes', async (options, size) => {
+    ['the host’s frame size limit by default', {}, 8_192],
+    ['its own frameBytesMax if that option is set', { frameBytesMax: 100 }, 100],
+  ])('accepts frames up to %s', async (_name, options, size) => {
     const limits = resolveLimits({ frameBytesMax: 8_192, commandBytesMax: 1, messageBytesMax: 1 })
     const { url, caller } = await listen(options, limits)
     const connection = await webSocketDialer().dial(url, new Caller())
@@ -387,24 +404,56 @@ describe('a listener', () => {
   })
 
   test.each([
-    [{}, '127.0.0.1', '403'],
-    [{ origins: ['https://app.test'] }, 'store.test', '403'],
-    [{ origins: ['https://app.test'], hosts: ['store.test'] }, 'Store.Test:80', '101'],
-    [{ origins: ['https://app.test'], hosts: ['Store.Test'] }, 'store.test', '101'],
-    [{ origins: ['https://app.test'] }, '127.0.0.1.store.test', '403'],
-    [{ origins: ['https://app.test'], hosts: [undefined as never] }, '127.0.0.1', '101'],
-    [{ origins: 'https://app.test' as never }, '127.0.0.1', '101'],
-    [{ origins: 'https://app.testing' as never }, '127.0.0.1', '403'],
-  ])(
-    'with options %j responds to a browser request whose Host header is %s with status %s',
-    async (options, Host, status) => {
-      const { listener } = await listen(options)
-      const { socket, received } = await raw(listener.port!)
-      socket.write(upgradeRequest({ Origin: 'https://app.test', Host }))
-      await once(socket, 'data')
-      expect(received().split(' ')[1]).toBe(status)
-    },
-  )
+    ['refuses a browser request by default', {}, '127.0.0.1', '403'],
+    [
+      'refuses a browser request from an allowed origin if its Host header is not allowed',
+      { origins: ['https://app.test'] },
+      'store.test',
+      '403',
+    ],
+    [
+      'ignores the case and port of the Host header when it checks the hosts option',
+      { origins: ['https://app.test'], hosts: ['store.test'] },
+      'Store.Test:80',
+      '101',
+    ],
+    [
+      'ignores the case of the names in the hosts option',
+      { origins: ['https://app.test'], hosts: ['Store.Test'] },
+      'store.test',
+      '101',
+    ],
+    [
+      'refuses a browser request whose Host header only starts with a loopback address',
+      { origins: ['https://app.test'] },
+      '127.0.0.1.store.test',
+      '403',
+    ],
+    [
+      'accepts a browser request for a loopback address even if the hosts option contains undefined',
+      { origins: ['https://app.test'], hosts: [undefined as never] },
+      '127.0.0.1',
+      '101',
+    ],
+    [
+      'accepts a browser request from an allowed origin that is configured as a single string',
+      { origins: 'https://app.test' as never },
+      '127.0.0.1',
+      '101',
+    ],
+    [
+      'refuses an origin that is only a prefix of the configured origins string',
+      { origins: 'https://app.testing' as never },
+      '127.0.0.1',
+      '403',
+    ],
+  ])('%s', async (_name, options, Host, status) => {
+    const { listener } = await listen(options)
+    const { socket, received } = await raw(listener.port!)
+    socket.write(upgradeRequest({ Origin: 'https://app.test', Host }))
+    await once(socket, 'data')
+    expect(received().split(' ')[1]).toBe(status)
+  })
 
   test('buffers up to 256 MiB for its clients by default', async () => {
     const { listener, caller } = await listen({ queueBytesMax: 1e9 })
@@ -433,7 +482,7 @@ describe('a listener', () => {
     expect([listener.status, listener.port]).toEqual(['closed', undefined])
   })
 
-  test('waits up to one second for a client’s close frame during close(), unless the caller aborts the wait', async () => {
+  test('waits up to one second for a client’s close frame during close()', async () => {
     for (const ends of ['time', 'signal']) {
       const { listener, clock } = await listen()
       await upgraded(listener.port!)
@@ -480,9 +529,9 @@ describe.each([
   }
 
   test.each([
-    [undefined, 5_000],
-    [300, 300],
-  ])('with timeoutMs %s times out after %i ms and closes its socket', async (timeoutMs, ms) => {
+    ['five seconds by default', undefined, 5_000],
+    ['the configured timeoutMs', 300, 300],
+  ])('times out and closes its socket after %s', async (_name, timeoutMs, ms) => {
     const { server, url } = await serve()
     const clock = new ManualClock(setImmediate)
     const caller = new Caller()
@@ -494,9 +543,9 @@ describe.each([
   })
 
   test.each([
-    [undefined, 16_777_216],
-    [100, 100],
-  ])('with frameBytesMax %s sends frames of at most %i bytes', async (frameBytesMax, size) => {
+    ['16 MiB by default', undefined, 16_777_216],
+    ['the configured frameBytesMax', 100, 100],
+  ])('drops outgoing frames larger than %s', async (_name, frameBytesMax, size) => {
     const { url } = await listen()
     const connection = await dial(url, { frameBytesMax })
     const outcomes = [size + 1, size].map((length) => connection.send(new Uint8Array(length)))
@@ -504,26 +553,23 @@ describe.each([
   })
 
   test.each([
-    [undefined, 8_388_608],
-    [1_000, 1_000],
-  ])(
-    'with queueBytesMax %s queues at most %i bytes, and so does a listener with that option',
-    async (queueBytesMax, size) => {
-      const { url, caller } = await listen({ queueBytesMax })
-      for (const connection of [await dial(url, { queueBytesMax }), caller.connection!]) {
-        // Each queued frame counts toward the limit with its length plus 64 bytes of overhead.
-        const outcomes = [0, size - 63, size - 64].map((n) => connection.send(new Uint8Array(n)))
-        expect(outcomes).toEqual(['queued', 'dropped', 'queued'])
-      }
-    },
-  )
+    ['8 MiB by default', undefined, 8_388_608],
+    ['the configured queueBytesMax', 1_000, 1_000],
+  ])('limits its send queue to %s', async (_name, queueBytesMax, size) => {
+    const { url, caller } = await listen({ queueBytesMax })
+    for (const connection of [await dial(url, { queueBytesMax }), caller.connection!]) {
+      // Each queued frame counts toward the limit with its length plus 64 bytes of overhead.
+      const outcomes = [0, size - 63, size - 64].map((n) => connection.send(new Uint8Array(n)))
+      expect(outcomes).toEqual(['queued', 'dropped', 'queued'])
+    }
+  })
 
   test.each([
-    ['a text message', 'text'],
-    ['over the limit', Uint8Array.of(3, 1, 2, 3)],
+    ['a text message', 'a text message', 'text'],
+    ['a frame over the size limit', 'over the limit', Uint8Array.of(3, 1, 2, 3)],
   ])(
-    'closes the connection on an invalid message and gives the reason "%s"',
-    async (reason, message) => {
+    'closes the connection and reports the reason if it receives %s',
+    async (_name, reason, message) => {
       const { server, url } = await serve()
       const closed = new Promise((resolve) => {
         new WebSocketServer({ server }).on('connection', (ws) =>
@@ -549,7 +595,7 @@ describe.each([
     expect([caller.lines, getEventListeners(signal, 'abort')]).toEqual([['still here'], []])
   })
 
-  test('escapes and truncates a long non-ASCII close reason, and leaves no pending timer', async () => {
+  test('escapes and truncates a long non-ASCII close reason', async () => {
     const { url, caller } = await listen()
     const clock = new ManualClock(setImmediate)
     const connection = await dial(url, { clock })
@@ -562,9 +608,9 @@ describe.each([
 
 describe('a dialer', () => {
   test.each([
-    [undefined, 10_000],
-    [500, 500],
-  ])('with checkIntervalMs %s runs a liveness check every %i ms', async (checkIntervalMs, ms) => {
+    ['every ten seconds by default', undefined, 10_000],
+    ['at the configured checkIntervalMs', 500, 500],
+  ])('runs a liveness check %s', async (_name, checkIntervalMs, ms) => {
     const { url } = await listen()
     const clock = new ManualClock(setImmediate)
     const caller = new Caller()

@@ -11,25 +11,41 @@ test('the message for a failed dial omits credentials from the address and escap
 
 describe('the hint that a host listens only on loopback', () => {
   test.each([
-    ['127.0.0.1', 'ws://a:7001/', '', 'but its address is ws://a:7001'],
-    ['::1', undefined, 'ws://10.0.0.2:7001/', 'which other machines cannot reach'],
-  ])(
-    'is given if the host listens on %s and its configured address is %s',
-    (bound, own, peer, expected) => {
-      expect(loopbackHint('a', bound, own, peer)).toContain(expected)
-    },
-  )
+    [
+      'the host’s own configured address is not a loopback address',
+      '127.0.0.1',
+      'ws://a:7001/',
+      '',
+      'but its address is ws://a:7001',
+    ],
+    [
+      'the host has no configured address and its peer has a non-loopback address',
+      '::1',
+      undefined,
+      'ws://10.0.0.2:7001/',
+      'which other machines cannot reach',
+    ],
+  ])('is given if %s', (_name, bound, own, peer, expected) => {
+    expect(loopbackHint('a', bound, own, peer)).toContain(expected)
+  })
 
   test.each([
-    ['0.0.0.0', 'ws://a:7001/', 'ws://b:7001/'],
-    ['127.0.0.1', 'ws://localhost:7001/', 'ws://b:7001/'],
-    ['127.0.0.1', undefined, 'ws://[::1]:7002/'],
-    ['127.0.0.1', '', 'ws://b:7001/'],
-    [undefined, 'ws://a:7001/', 'ws://b:7001/'],
-  ])(
-    'is not given if the host listens on %s, its configured address is %s, and its peer’s address is %s',
-    (bound, own, peer) => {
-      expect(loopbackHint('a', bound, own, peer)).toBeUndefined()
-    },
-  )
+    ['the host listens on all addresses', '0.0.0.0', 'ws://a:7001/', 'ws://b:7001/'],
+    [
+      'the host’s own configured address is localhost',
+      '127.0.0.1',
+      'ws://localhost:7001/',
+      'ws://b:7001/',
+    ],
+    [
+      'the host has no configured address and its peer has a loopback address',
+      '127.0.0.1',
+      undefined,
+      'ws://[::1]:7002/',
+    ],
+    ['the host’s own configured address is empty', '127.0.0.1', '', 'ws://b:7001/'],
+    ['the host does not listen', undefined, 'ws://a:7001/', 'ws://b:7001/'],
+  ])('is not given if %s', (_name, bound, own, peer) => {
+    expect(loopbackHint('a', bound, own, peer)).toBeUndefined()
+  })
 })

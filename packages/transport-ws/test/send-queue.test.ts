@@ -24,7 +24,7 @@ describe('a queue of 10,000 bytes', () => {
     expect(queue.offer(new Uint8Array(0), 'fast')).toBe(false)
   })
 
-  test('overwrites every byte of an uninitialised message buffer except the bytes reserved for the caller', () => {
+  test('leaves no uninitialised byte in a message, except in the space reserved for the caller', () => {
     const filled = (bytes: number): Uint8Array<ArrayBuffer> => new Uint8Array(bytes).fill(255)
     const queue = new SendQueue(10_000, filled)
     for (const bytes of [0, 1, 127, 128, 3_000]) queue.offer(new Uint8Array(bytes), 'fast')
@@ -53,7 +53,7 @@ describe('a queue of 10,000 bytes', () => {
   })
 })
 
-test('take fills a message with fast frames up to the target size, but puts only one bulk frame in a message', () => {
+test('take() batches fast-lane frames into one message, but never batches bulk-lane frames', () => {
   const queue = new SendQueue(1_000_000)
   for (let count = 0; count < 10; count++) queue.offer(new Uint8Array(100), 'fast')
   for (let count = 0; count < 2; count++) queue.offer(new Uint8Array(300), 'bulk')

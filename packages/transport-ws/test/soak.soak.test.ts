@@ -124,7 +124,7 @@ test('repeatedly starting and stopping hosts and clients leaks no handles, timer
   expect(grown).toBeLessThan(2 * 1_048_576)
 })
 
-test('closing a transport and a listener removes their event handlers from a shared HTTP server, which keeps listening', async () => {
+test('closing a transport and a listener removes their event handlers from a shared HTTP server', async () => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const listeners = (): number[] =>

@@ -163,7 +163,7 @@ describe('timeouts:', () => {
     await stillServes(port)
   })
 
-  describe('a client that reconnects from the same port before the server sees its previous socket close', () => {
+  describe('if a client reconnects from the same port before the server notices that the old socket has closed:', () => {
     const back = async (): Promise<RawSocket> => {
       const port = await listen()
       const timers = clock.pending
@@ -182,14 +182,14 @@ describe('timeouts:', () => {
       return second
     }
 
-    test('gets its own handshake timeout', async () => {
+    test('the new socket gets its own handshake timeout', async () => {
       const second = await back()
       clock.advance(5_000)
       await second.closed
       expect(callers).toHaveLength(1)
     })
 
-    test('is upgraded to a WebSocket', async () => {
+    test('the new socket is upgraded to a WebSocket', async () => {
       const second = await back()
       second.socket.write(upgradeRequest())
       await new Promise<void>((resolve) => second.socket.once('data', () => resolve()))
@@ -301,11 +301,11 @@ describe('size limits:', () => {
     expect(a.inbox.lines).toEqual([])
   })
 
-  describe('when clients together exceed waitingBytesMax,', () => {
+  describe('with a shared memory limit for all clients (waitingBytesMax):', () => {
     const closed = (): string[] =>
       callers.flatMap(({ lines }) => lines.filter((line) => line.startsWith('closed')))
 
-    test('the client with the largest incomplete message is disconnected', async () => {
+    test('the client with the largest incomplete message is disconnected when the limit is exceeded', async () => {
       const port = await listen({ waitingBytesMax: 1_500_000 })
       const sizes = [400_000, 900_000, 400_000]
       for (const size of sizes) {
@@ -329,7 +329,7 @@ describe('size limits:', () => {
       expect(closed()).toEqual(['closed: client buffers are full, and this client is the slowest'])
     })
 
-    test('unread responses count towards the limit, and complete incoming messages do not', async () => {
+    test('unread responses count towards the limit, but complete incoming messages do not', async () => {
       const port = await listen({ waitingBytesMax: 20_000_000 })
       const busy = await upgraded(port)
       for (let count = 0; count < 25; count++) {
@@ -542,12 +542,12 @@ describe('origins and paths:', () => {
     expect(await status(headers)).toBe(expected)
   })
 
-  test('an upgrade for an unknown path gets status 404, and the query string is ignored when matching the path', async () => {
+  test('an upgrade for an unknown path gets status 404', async () => {
     expect(await status({}, '/other')).toBe('404')
     expect(await status({}, '/?query=is+ignored')).toBe('101')
   })
 
-  test('on an HTTP server with several upgrade handlers, an upgrade for a path that none of them serves gets status 404 after the handshake timeout', async () => {
+  test('on a shared HTTP server, an upgrade that no handler claims gets status 404 after the handshake timeout', async () => {
     const server = await listening()
     const { port } = server.address() as AddressInfo
     await listen({ port: undefined, server, path: '/client' })
@@ -573,7 +573,7 @@ describe('origins and paths:', () => {
     own.destroy()
   })
 
-  test('no error is thrown if a connection is reset during a pending upgrade for a path that the listener does not serve', async () => {
+  test('a connection reset during an upgrade for an unknown path throws no error', async () => {
     const server = await listening()
     await listen({ port: undefined, server, path: '/client' })
     const asked = new Promise<Duplex>((resolve) => server.on('upgrade', (_, each) => resolve(each)))
@@ -589,7 +589,7 @@ describe('origins and paths:', () => {
   test.each([
     ['', '/client', '400'],
     [' for an unknown path', '/other', '404'],
-  ])('an upgrade with a body%s is refused', async (_name, path, expected) => {
+  ])('an upgrade request with a body%s is refused', async (_name, path, expected) => {
     // Since version 24, Node passes a stream instead of the socket to the 'upgrade' event if the
     // request body has not arrived yet. This test simulates that behaviour.
     const front = await listening()
@@ -612,7 +612,7 @@ describe('origins and paths:', () => {
     expect(each.received()).toMatch(new RegExp(`^HTTP/1\\.1 ${expected} `))
   })
 
-  test('the port for connections between hosts refuses browser requests with status 403', async () => {
+  test('the peer port refuses browser requests with status 403', async () => {
     const a = await host('a')
     const page = await raw(a.transport.port!)
     page.socket.write(upgradeRequest({ Origin: 'http://127.0.0.1' }))

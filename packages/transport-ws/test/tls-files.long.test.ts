@@ -53,7 +53,7 @@ async function listen(options: WebSocketListenerOptions): Promise<WebSocketListe
   return listener
 }
 
-describe('every CRL in an array is applied', () => {
+describe('an array of certificate revocation lists', () => {
   /**
    * Returns two CRLs: the first from an unrelated CA, the second from the test's CA. If the second
    * CRL were ignored, every certificate would be refused because its issuer has no CRL.
@@ -63,21 +63,21 @@ describe('every CRL in an array is applied', () => {
     return [await other.revoke(), await ca.revoke(...revoked)]
   }
 
-  test.each(['the start', 'a reload'])(
-    'between hosts, when the array is passed at %s',
-    async (when) => {
-      const revoked = await tlsOf('r')
-      const own = await tlsOf('a')
-      const tls = { ...own, crl: await lists(revoked) }
-      const a = await host('a', { tls: when === 'the start' ? tls : own })
-      if (when === 'a reload') a.transport.reload({ tls })
-      expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
-      expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
-      expect(await dial(a, await host('r', { tls: revoked }))).toMatch(/revoked/i)
-    },
-  )
+  test.each([
+    ['at startup', 'the start'],
+    ['in a reload', 'a reload'],
+  ])('is applied in full to peer connections if it is passed %s', async (_name, when) => {
+    const revoked = await tlsOf('r')
+    const own = await tlsOf('a')
+    const tls = { ...own, crl: await lists(revoked) }
+    const a = await host('a', { tls: when === 'the start' ? tls : own })
+    if (when === 'a reload') a.transport.reload({ tls })
+    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+    expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
+    expect(await dial(a, await host('r', { tls: revoked }))).toMatch(/revoked/i)
+  })
 
-  test('between a client and a listener', async () => {
+  test('is applied in full to connections between a client and a listener', async () => {
     const tls = { ...(await tlsOf('a')), crl: await lists() }
     const listener = await listen({ tls: { ...tls, requestCert: true } })
     const dialer = webSocketDialer({
@@ -99,7 +99,7 @@ describe('a private key whose type does not match the certificate', () => {
     await expect(host('a', { tls })).rejects.toThrow(refused)
   })
 
-  test('only causes a warning if the host uses an existing HTTPS server, which has its own key', async () => {
+  test('only causes a warning if the host uses a caller-supplied HTTPS server', async () => {
     const tls = await tlsOf('a')
     const server = createServer({ ...tls, requestCert: true }).listen(0, '127.0.0.1')
     onTestFinished(() => void server.close())
@@ -109,7 +109,7 @@ describe('a private key whose type does not match the certificate', () => {
     expect(await dial(await host('b', { tls: await tlsOf('b') }), a)).toBe('reachable')
   })
 
-  test('is refused at the start of a listener, unless SNICallback chooses the certificates', async () => {
+  test('is refused at startup by a listener, unless SNICallback chooses the certificates', async () => {
     const tls = { ...(await tlsOf('a')), key }
     await expect(listen({ tls })).rejects.toThrow(refused)
     await listen({ tls: { ...tls, SNICallback: (_name, done) => done(null) } })
@@ -167,7 +167,7 @@ describe('reloading the TLS options', () => {
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
   })
 
-  test('refuses a missing key, but accepts a client-only certificate, on a host that does not listen', async () => {
+  test('accepts a client-only certificate if the host does not listen', async () => {
     const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
     const tls = await tlsOf('a', { usage: 'client' })
     expect(() => a.transport.reload({ tls: { ...tls, key: undefined } })).toThrow(refused)
@@ -178,7 +178,7 @@ describe('reloading the TLS options', () => {
   test.each<[string, () => Promise<PeerTlsOptions>]>([
     ['an expired certificate', () => tlsOf('a', expired)],
     ['a missing certificate', async () => ({ ca: ca.cert })],
-  ])('accepts %s with a warning on a host that does not listen', async (_name, next) => {
+  ])('only warns about %s if the host does not listen', async (_name, next) => {
     const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
     a.transport.reload({ tls: await next() })
     expect(a.log.lines.join()).toMatch(/peers that verify/)

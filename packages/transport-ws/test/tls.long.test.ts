@@ -68,7 +68,7 @@ test('a dialer that does not trust the peer’s certificate reports the TLS fail
   expect(b.inbox.refusals.lines[0]).toMatch(/^TLS between b and a failed: .*certificate/)
 })
 
-test('a dialer with an expired certificate reports the TLS failure to onRefused, even if the peer just closes the connection', async () => {
+test('a dialer with an expired certificate reports the TLS failure to onRefused', async () => {
   const expired = await ca.issue({ uri: 'quorate://c/b', fromDays: -9, toDays: -1 })
   const [, b] = await attempt({ ca: ca.cert, ...expired })
   await b.log.until(mentions(/cannot be reached/))
@@ -232,7 +232,7 @@ describe('protocol mismatches:', () => {
     expect([a.inbox.lines, b.inbox.lines]).toEqual([[], []])
   })
 
-  test.each(['TLSv1.2', 'TLSv1.1'] as const)('%s is refused', async (version) => {
+  test.each(['TLSv1.2', 'TLSv1.1'] as const)('a connection with %s is refused', async (version) => {
     const a = await host('a', { tls: of['a']! })
     const { cert, key } = of['b']!
     const failure = await new Promise<Error>((resolve) => {
@@ -292,7 +292,7 @@ test('certificates are rotated under load without losing a frame', async () => {
   expect(old.inbox.lines).toEqual([])
 })
 
-describe('unusable certificates, such as partially written files,', () => {
+describe('unusable certificates:', () => {
   const half = (): PeerTlsOptions => {
     const { cert, ...rest } = of['a']!
     return { ...rest, cert: String(cert).slice(0, 500) }
@@ -306,20 +306,17 @@ describe('unusable certificates, such as partially written files,', () => {
   test.each([
     ['listens', { listen: 0 }],
     ['only dials', { listen: undefined }],
-  ])(
-    'are refused by a reload of a host that %s, and the previous certificates stay in use',
-    async (_name, how) => {
-      const b = await host('b', { tls: of['b']!, peers: { a: '' } })
-      const a = await host('a', { tls: of['a']!, ...how })
-      expect(() => a.transport.reload({ tls: half() })).toThrow(refused)
-      // Simulate a half-finished rotation: both files are complete, but only the key was replaced.
-      const mixed = { ...of['a']!, key: of['b']!.key! }
-      expect(() => a.transport.reload({ tls: mixed })).toThrow(refused)
-      expect(() => a.transport.reload({ tls: { ...of['a']!, crl: 'no list' } })).toThrow(refused)
-      a.transport.setPeer('b', b.url)
-      await b.inbox.until('a reachable')
-    },
-  )
+  ])('a host that %s refuses them on reload', async (_name, how) => {
+    const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+    const a = await host('a', { tls: of['a']!, ...how })
+    expect(() => a.transport.reload({ tls: half() })).toThrow(refused)
+    // Simulate a half-finished rotation: both files are complete, but only the key was replaced.
+    const mixed = { ...of['a']!, key: of['b']!.key! }
+    expect(() => a.transport.reload({ tls: mixed })).toThrow(refused)
+    expect(() => a.transport.reload({ tls: { ...of['a']!, crl: 'no list' } })).toThrow(refused)
+    a.transport.setPeer('b', b.url)
+    await b.inbox.until('a reachable')
+  })
 
   test.each([
     ['a truncated CA certificate', () => ({ ca: ca.cert.slice(0, 300) })],
@@ -333,7 +330,7 @@ describe('unusable certificates, such as partially written files,', () => {
       'an encrypted key of the wrong type, given as { pem, passphrase }',
       () => ({ key: [{ pem: encrypted, passphrase: 'a passphrase' }] }),
     ],
-  ])('are refused by a reload even if Node accepts them: %s', async (_name, part) => {
+  ])('a reload refuses %s, although Node accepts it', async (_name, part) => {
     const b = await host('b', { tls: of['b']!, peers: { a: '' } })
     const a = await host('a', { tls: of['a']! })
     expect(() => a.transport.reload({ tls: { ...of['a']!, ...part() } })).toThrow(refused)
@@ -342,10 +339,10 @@ describe('unusable certificates, such as partially written files,', () => {
   })
 
   test.each([
-    ['startup', false],
-    ['an earlier reload', true],
+    ['at startup', false],
+    ['to an earlier reload', true],
   ])(
-    'are refused even if the caller modifies and reuses the object that it passed at %s',
+    'a reload refuses them even if it reuses the options object that was passed %s',
     async (_name, isReloaded) => {
       const tls = { ...of['a']! }
       const b = await host('b', { tls: of['b']!, peers: { a: '' } })
@@ -357,12 +354,12 @@ describe('unusable certificates, such as partially written files,', () => {
     },
   )
 
-  test('are refused when a host starts', async () => {
+  test('a host refuses them at startup', async () => {
     await expect(host('a', { tls: half() })).rejects.toThrow(refused)
     await expect(host('a', { tls: half(), listen: undefined })).rejects.toThrow(refused)
   })
 
-  test('are refused by a listener for clients, both at startup and on reload', async () => {
+  test('a listener for clients refuses them both at startup and on reload', async () => {
     const { cert, key } = of['a']!
     const good = { cert: cert!, key: key! }
     const bad = { ...good, cert: half().cert! }
@@ -416,9 +413,12 @@ test('a key object may inherit pem and passphrase from its prototype', async () 
   expect(await firstDial(a, b)).toBe('reachable')
 })
 
-test.each(['the start', 'a reload'])(
-  'inherited certificates (on the prototype of the tls object) are used when passed at %s',
-  async (when) => {
+test.each([
+  ['at startup', 'the start'],
+  ['on reload', 'a reload'],
+])(
+  'certificates inherited from the prototype of the tls object are used %s',
+  async (_name, when) => {
     const tls = Object.create(of['a']!) as PeerTlsOptions
     const a = await host('a', { tls: when === 'the start' ? tls : of['a']!, peers: { b: '' } })
     if (when === 'a reload') a.transport.reload({ tls })
@@ -432,7 +432,7 @@ test('TLS cannot be turned on by a reload', async () => {
 })
 
 // `tls: null` does not turn off the certificate check: the transport treats it like `tls: {}`.
-test('when it listens on the caller’s HTTP server, a host with tls set to null refuses a peer that has no certificate', async () => {
+test('on a caller-supplied HTTP server, a host with tls: null refuses a peer without a certificate', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   try {

@@ -204,7 +204,7 @@ test('a dial times out and is retried if the peer accepts the connection but nev
   silent.close()
 })
 
-test('at most ten warnings are logged in ten seconds, and the next warning reports how many were omitted', async () => {
+test('at most ten warnings are logged in ten seconds', async () => {
   const clock = new ManualClock(setImmediate)
   const log = new Log()
   const warn = sparseWarnings(clock, loggerTo(log))

@@ -161,7 +161,7 @@ describe.each([
     expect([caller.lines, send(1)]).toEqual([['closed: reset'], 'dropped'])
   })
 
-  test('sends a ping only if a liveness check finds no new incoming bytes, and closes after three such checks in a row', () => {
+  test('closes after three consecutive liveness checks find no incoming bytes', () => {
     const ws = new SlowSocket()
     const { check } = connect(ws)
     const seen = [1, 0, 0, 1, 0, 0, 0].map((received) => {
@@ -207,20 +207,17 @@ test('a low-priority (bulk) frame is not written while high-priority (fast) fram
 })
 
 test.each([
-  [0, ['ping', 'terminate']],
-  [1, ['ping']],
-])(
-  'a connection suspected to be dead is closed at the next liveness check unless data arrives (bytes received: %i, socket calls: %j)',
-  (received, expected) => {
-    const ws = new SlowSocket()
-    const { channel } = ofPeer(ws)
-    ws.tcp.bytesRead = 100
-    channel.doubt()
-    ws.tcp.bytesRead += received
-    channel.check()
-    expect(ws.seen).toEqual(expected)
-  },
-)
+  ['closes at the next liveness check if no data has arrived', 0, ['ping', 'terminate']],
+  ['stays open at the next liveness check if one byte has arrived', 1, ['ping']],
+])('a connection that is suspected to be dead %s', (_name, received, expected) => {
+  const ws = new SlowSocket()
+  const { channel } = ofPeer(ws)
+  ws.tcp.bytesRead = 100
+  channel.doubt()
+  ws.tcp.bytesRead += received
+  channel.check()
+  expect(ws.seen).toEqual(expected)
+})
 
 test('PacedSender sends a ping after every 256 KiB and splits a message into at most 64 fragments', () => {
   const ws = new SlowSocket()
@@ -233,7 +230,7 @@ test('PacedSender sends a ping after every 256 KiB and splits a message into at 
   expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)
 })
 
-test('while 60 pongs are pending, only the most recent ping is answered', () => {
+test('while 60 pongs are waiting to be written, only the most recent ping is answered', () => {
   const answered: string[] = []
   const waiting: (() => void)[] = []
   const ws = Object.assign(new EventEmitter(), {

@@ -1,4 +1,4 @@
-// Odd cases of logs that are damaged, compacted or replaced while something else still goes by them.
+// Edge cases in which a log is damaged, compacted or replaced while an election or a disk read still depends on it.
 import { encode, encodeUtf8, membershipOf } from '@quorate/core'
 import type { Effects } from '@quorate/core'
 import { expect } from 'vitest'
@@ -30,7 +30,7 @@ const epochs = [
 ]
 
 export const logEdges: Readonly<Record<string, Scenario>> = {
-  'a log that ends early itself is no proof for another that does'({ tracer }) {
+  'a proposer does not lead if all its peers report that they lost accepted entries'({ tracer }) {
     const bench = new Bench(tracer)
     bench.tick()
     for (const from of ['b', 'c']) bench.from(from, { ...answer(1), ballot: b1 })
@@ -44,7 +44,9 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'candidate', lastIndex: 0 })
   },
 
-  'a leader that compacts its log while it reads old entries for a follower goes on'({ tracer }) {
+  'a leader offers a snapshot instead of entries that were compacted during their disk read'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 100 } })
     bench.lead()
     const { epoch } = bench.core.status()
@@ -69,7 +71,7 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     expect(given.map(({ to, message }) => [to, message.type])).toEqual([['b', 'offer']])
   },
 
-  'a snapshot that comes between the pieces of an adopted log does no harm'({ tracer }) {
+  'a proposer still becomes leader if it installs a snapshot while adopting a log'({ tracer }) {
     const bench = new Bench(tracer)
     bench.tick()
     // b has decided two entries, and a asks for them.
@@ -94,7 +96,9 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'leader', lastIndex: 4, commitIndex: 2 })
   },
 
-  'a snapshot that another wish has replaced is not installed'({ tracer }) {
+  'a follower ignores a fetched snapshot after requesting another snapshot from a newer leader'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     const offer = (index: number, by: number): PaxosMessage => {
       return { type: 'offer', config: 1, ballot: by, snapshot: snapshotAt(index, b1), others: [] }
@@ -108,7 +112,9 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ commitIndex: 4, epoch: c2 })
   },
 
-  'a donor gives nothing as decided that another ballot has replaced'({ tracer }) {
+  'an acceptor does not send entries that a later ballot replaced during their disk read'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 64 } })
     const prepare = (of: number): PaxosMessage => {
       const standing = { accepted: 0, length: 0, decided: 0, transfer: false }
@@ -143,7 +149,7 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  'a replica whose log is shorter than what it has applied starts again after a stop-sign'({
+  'a replica that has lost applied entries can restart after fetching a lost stop-sign'({
     tracer,
   }) {
     // Six entries were applied; of the log only the first two can be read.
@@ -177,9 +183,7 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  'a replica that lost and regained entries before a change of members may lead after it'({
-    tracer,
-  }) {
+  'a voter that has recovered its lost entries can campaign after a membership change'({ tracer }) {
     // It had lost what it accepted up to 3, has it again, and has applied it; a crash came before its
     // hard state told that the stop-sign is decided. Its state machine keeps its own state.
     const sign = stopSign(3, b1, members2, 2)

@@ -1,4 +1,4 @@
-// Odd cases at a replica that begins with nothing, by single steps: it may have voted before.
+// Edge cases for a replica that starts with an empty disk, and so may have forgotten earlier votes.
 import { decode, encodeUtf8, membershipOf } from '@quorate/core'
 import type { Effects } from '@quorate/core'
 import { expect } from 'vitest'
@@ -63,7 +63,7 @@ function isBlank(bench: Bench, config: number): boolean {
 }
 
 export const lostStateEdges: Readonly<Record<string, Scenario>> = {
-  'a replica that began with nothing votes once a leader has answered it, in the configuration after that'(
+  "a replica with an empty disk may vote only in configurations after the leader's current configuration"(
     context,
   ) {
     const bench = told(context)
@@ -86,7 +86,7 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(isBlank(bench, 2)).toBe(false)
   },
 
-  'being told of members by one that lags behind gives no vote'(context) {
+  'a replica with an empty disk does not regain its vote through a lagging peer'(context) {
     const bench = told(context)
     expect(isBlank(bench, 1)).toBe(true)
     bench.from('c', pulled(c2, 1, 2, [stopSign(2, b1, more, 2)], 2))
@@ -99,7 +99,9 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     })
   },
 
-  'an answer that comes when others have followed those members counts for nothing'(context) {
+  'a replica with an empty disk does not regain its vote through a response to a request from an earlier configuration'(
+    context,
+  ) {
     const bench = told(context)
     const first = askedIn(bench.from('b', heartbeat(b1, 1, 1)))
     bench.from('c', pulled(b1, 1, 2, [stopSign(2, b1, more, 2)], 2))
@@ -112,7 +114,9 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(isBlank(bench, 2)).toBe(true)
   },
 
-  'an answer whose entries turn out to hold a stop-sign gives no vote after it'(context) {
+  'a replica with an empty disk does not regain its vote through an already decided stop-sign'(
+    context,
+  ) {
     const bench = told(context)
     const token = askedIn(bench.from('b', heartbeat(b1, 1, 1)))
     bench.from('b', readReply(token, 3))
@@ -122,9 +126,7 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(isBlank(bench, 2)).toBe(true)
   },
 
-  'a replica does not report the members before its snapshot, though its log begins there'({
-    tracer,
-  }) {
+  'a replica offers its snapshot to a joining peer even if no entries are compacted'({ tracer }) {
     const snapshot = { ...snapshotAt(3, b1, 2), membership: membershipOf(more, 2) }
     const recovered = {
       hardState: hardState(b1, 0, 3),
@@ -150,7 +152,9 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  'a question that was lost is asked again, of a new leader at once'(context) {
+  'a replica with an empty disk keeps asking the leader to confirm the current configuration'(
+    context,
+  ) {
     const bench = told(context)
     const first = askedIn(bench.from('b', heartbeat(b1, 1, 1)))
     expect(askedIn(bench.from('b', heartbeat(b1, 2, 1)))).toBeUndefined()
@@ -163,16 +167,14 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(votesFrom(bench.from('c', { ...readReply(first, 1), ballot: c2 }))).toBe(2)
   },
 
-  'a replica that lost its disk while its leader went on says so with its first acceptance'(
-    context,
-  ) {
+  'a replica that has lost its disk reports the loss in its first acceptance'(context) {
     const bench = told(context)
     const { sendAfterPersist } = bench.from('b', accept(b1, [1, b1], entriesOf(2, b1)))
     const acceptance = { type: 'accepted', index: 2, blank: true }
     expect(sendAfterPersist.map(({ message }) => message)).toMatchObject([acceptance])
   },
 
-  'what a voter without its past accepts decides nothing, whatever else of it arrives late'({
+  'delayed messages do not make a leader count acceptances from a voter that lost its disk'({
     tracer,
   }) {
     const bench = new Bench(tracer)
@@ -196,7 +198,7 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().commitIndex).toBe(2)
   },
 
-  'a voter without its past has to know where it may vote before the group depends on it'({
+  'a leader delays a stop-sign until a voter with a lost disk has learned the current configuration'({
     tracer,
   }) {
     const bench = new Bench(tracer)

@@ -1,5 +1,5 @@
-// What no member can have sent, and a fault in memory or of another version might: a core throws for none
-// of it, and goes on as if it had not come.
+// Messages that no correct member sends, but that memory corruption or another version might produce. A core ignores
+// them and does not throw.
 import type { Entry } from '@quorate/core'
 import { expect } from 'vitest'
 import { ROUND_MAX, ballotOf } from '../../src/wire/ballot.ts'
@@ -43,7 +43,9 @@ function followerOfC(
 }
 
 export const nonsenseEdges: Readonly<Record<string, Scenario>> = {
-  'a ballot of the last round does not keep a replica from leading'({ tracer }) {
+  'a replica can still campaign after it receives a ballot with the maximum round number'({
+    tracer,
+  }) {
     const last = ballotOf({ round: ROUND_MAX, priority: 1, rank: 1 })
     const bench = new Bench(tracer)
     bench.tick()
@@ -55,7 +57,7 @@ export const nonsenseEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'candidate', lastIndex: 0 })
   },
 
-  'a replica that can make no larger ballot goes on following'({ tracer }) {
+  'a replica remains a follower if no ballot above its promised ballot is available'({ tracer }) {
     const bench = new Bench(tracer)
     const largest = ballotOf({ round: ROUND_MAX - 1, priority: 1, rank: 1 })
     bench.from('b', prepare(largest))
@@ -68,7 +70,9 @@ export const nonsenseEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.wakeAt).toBeGreaterThan(bench.now)
   },
 
-  'entries of a smaller ballot than what is decided before them are not taken'(context) {
+  "an acceptor rejects a new leader's entries with a smaller ballot than the last decided entry"(
+    context,
+  ) {
     const bench = followerOfC(context)
     bench.from('b', prepare(b3))
     bench.persisted()
@@ -76,13 +80,15 @@ export const nonsenseEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, commitIndex: 1, epoch: b3 })
   },
 
-  'entries of a smaller ballot than the last one are not taken from a leader either'(context) {
+  "an acceptor rejects the current leader's entries with a smaller ballot than the preceding entry"(
+    context,
+  ) {
     const bench = followerOfC(context)
     bench.from('c', accept(c2, [1, c2], entriesOf(2, b1)))
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, leader: 'c' })
   },
 
-  'members of an earlier version than those in force are not taken'(context) {
+  'a replica rejects a stop-sign or snapshot whose membership is older than its own'(context) {
     const bench = followerOfC(context, [stopSign(1, c2, abc, 2)])
     expect(bench.core.status().membership.version).toBe(2)
     const old = pulled(c2, 1, 2, [stopSign(2, c2, abc, 1)], 2)
@@ -96,7 +102,9 @@ export const nonsenseEdges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, membership: { version: 2 } })
   },
 
-  'a proposer whose voters contradict each other does not lead'({ tracer }) {
+  'a proposer does not become leader if the promises that it receives contradict each other'({
+    tracer,
+  }) {
     const standings: Partial<Extract<PaxosMessage, { type: 'promise' }>>[][] = [
       // b says that more is decided than c shows, whose log is of a larger ballot.
       [

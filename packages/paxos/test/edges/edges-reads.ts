@@ -1,4 +1,4 @@
-// Odd cases of reads that wait: many at once, and for members that change.
+// Edge cases for pending reads: large numbers of them, and membership changes while they wait.
 import type { CallId, Effects } from '@quorate/core'
 import { expect } from 'vitest'
 import type { PaxosMessage } from '../../src/wire/messages.ts'
@@ -63,7 +63,7 @@ function looksAtLeader({ tracer }: ScenarioContext, reads: number): readonly [nu
 }
 
 export const readEdges: Readonly<Record<string, Scenario>> = {
-  'what a step costs does not grow with the reads that wait'(context) {
+  'the work of a follower per step does not grow with the number of pending reads'(context) {
     for (const quorumReads of [false, true]) {
       const few = looksAt(context, 100, quorumReads)
       const many = looksAt(context, 1_000, quorumReads)
@@ -73,7 +73,7 @@ export const readEdges: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'what a step of a leader costs does not grow with the reads that wait'(context) {
+  'the work of a leader per step does not grow with the number of pending reads'(context) {
     const [fewArrive, fewWait] = looksAtLeader(context, 100)
     const [manyArrive, manyWait] = looksAtLeader(context, 1_000)
     expect(fewArrive).toBeGreaterThan(0)
@@ -82,7 +82,7 @@ export const readEdges: Readonly<Record<string, Scenario>> = {
     expect(manyWait - fewWait).toBeLessThanOrEqual(1_000 - 100)
   },
 
-  'several reads that wait when the members change are answered once each'({ tracer }) {
+  'several pending reads are answered once each when the membership changes'({ tracer }) {
     const bench = new Bench(tracer, { paxos: { quorumReads: true } })
     bench.from('b', accept(b1, [0, 0], []))
     bench.persisted()
@@ -95,7 +95,9 @@ export const readEdges: Readonly<Record<string, Scenario>> = {
     expect(answered.toSorted((a, b) => a - b)).toEqual([7, 8, 9])
   },
 
-  'a read goes by what a voter answers last, since its log may have been cut back'({ tracer }) {
+  "a quorum read uses a voter's latest reported log length, even if the log has shrunk"({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { paxos: { quorumReads: true } })
     bench.from('b', accept(b1, [0, 0], []))
     bench.persisted()

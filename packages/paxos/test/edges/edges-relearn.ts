@@ -1,5 +1,5 @@
-// Odd cases at a replica whose log is damaged among what was decided: until it knows that again it
-// does not know under which members it had voted, and says nothing; then its vote is what it was.
+// A replica whose decided entries are damaged does not know in which configuration it last voted. It takes no part in
+// elections until it has fetched those entries again.
 import { membershipOf } from '@quorate/core'
 import type { DurableState, Effects, Entry } from '@quorate/core'
 import { expect } from 'vitest'
@@ -69,7 +69,7 @@ function standingAfterSnapshot(context: ScenarioContext, version: number): unkno
 }
 
 export const relearnEdges: Readonly<Record<string, Scenario>> = {
-  'a replica that lost a decided entry says nothing before it knows it, and then is what it was'(
+  'a replica with a damaged decided entry sends only fetch requests until the entry is recovered'(
     context,
   ) {
     const bench = start(context)
@@ -94,7 +94,9 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 1)).toMatchObject(standing)
   },
 
-  'a replica that has learned half of it and starts again still says nothing'(context) {
+  'a replica that restarts while recovering decided entries makes no promise until the recovery completes'(
+    context,
+  ) {
     const before = start(context)
     const { persist } = before.from('b', pulled(b1, 1, 4, entriesOf(2, b1)))
     const { hardState: written } = persist ?? {}
@@ -107,7 +109,9 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 1)).toMatchObject({ accepted: b1, blank: false, floor })
   },
 
-  'a replica that finds its log whole at the next start has its vote at once'(context) {
+  'a replica votes immediately if its damaged log is fully readable again at the next start'(
+    context,
+  ) {
     const before = start(context)
     const { persist } = before.from('b', pulled(c2, 1, 2, entriesOf(2, b1)))
     const whole = { ...damaged, hardState: persist?.hardState, faulty: [] }
@@ -118,7 +122,9 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(start(context, short, 2), 1)).toBeUndefined()
   },
 
-  'a vote was of the configuration that the lost entries turn out to have begun'(context) {
+  'a replica keeps its accepted ballot after recovering the stop-sign that began the current configuration'(
+    context,
+  ) {
     const bench = start(context)
     const entries = [stopSign(2, b1, abc, 2), ...entriesOf(3, b1)]
     bench.from('b', decidedBy(b1, entries, 2))
@@ -126,7 +132,9 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 2)).toMatchObject({ accepted: b1, blank: false, floor })
   },
 
-  'the lease that it may have granted in that configuration binds it still'(context) {
+  'a replica that recovers a damaged stop-sign still waits for leases from before its restart to expire'(
+    context,
+  ) {
     const bench = start(context)
     bench.from('b', decidedBy(b1, [stopSign(2, b1, abc, 2), ...entriesOf(3, b1)], 2))
     bench.persisted()
@@ -136,7 +144,7 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(late).toMatchObject([{ type: 'promise', blank: false }])
   },
 
-  'members that are learned after a start do not end what it may have granted among them before'({
+  'a restarted replica waits for earlier leases to expire even after learning of a new configuration'({
     tracer,
   }) {
     // It had learned a ballot of the second configuration before it knew of that, and granted a lease in it.
@@ -152,7 +160,7 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(saidIn(bench.from('c', ask))).toMatchObject([{ type: 'promise' }])
   },
 
-  'what it had accepted says nothing in a configuration that it did not know to have begun'(
+  'a damaged replica resets its accepted ballot when it fetches a newly decided stop-sign'(
     context,
   ) {
     const bench = start(context)
@@ -160,21 +168,29 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 2)).toMatchObject({ accepted: 0, blank: false, floor: undefined })
   },
 
-  'a snapshot of the members that it knew leaves its vote as it was'(context) {
+  'a damaged replica keeps its accepted ballot after it installs a snapshot of the same configuration'(
+    context,
+  ) {
     const floor = { accepted: b1, length: 5 }
     expect(standingAfterSnapshot(context, 1)).toMatchObject({ accepted: b1, blank: false, floor })
   },
 
-  'a snapshot of members that it may have voted under takes its vote'(context) {
+  'a damaged replica loses its vote on installing a snapshot of a configuration where it may have voted'(
+    context,
+  ) {
     expect(standingAfterSnapshot(context, 2)).toMatchObject({ accepted: 0, blank: true })
   },
 
-  'a snapshot of members that came later gives it a new vote'(context) {
+  'a damaged replica may vote after installing a snapshot of a configuration where it cannot have voted'(
+    context,
+  ) {
     const standing = { accepted: 0, blank: false, floor: undefined }
     expect(standingAfterSnapshot(context, 3)).toMatchObject(standing)
   },
 
-  'a state machine that had applied more than the snapshot that its log needs goes on'(context) {
+  'a damaged replica does not restore its state machine from a snapshot below the applied index'(
+    context,
+  ) {
     const ahead = start(context, damaged, 5)
     const snapshot = snapshotAt(4, b1)
     ahead.from('b', { type: 'offer', config: 1, ballot: b1, snapshot, others: [] })
@@ -190,9 +206,7 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(behind.step({ type: 'snapshotFetched', snapshot }).install).toEqual(snapshot)
   },
 
-  'a replica that has to learn entries again asks one member after the other, and takes over nothing'(
-    context,
-  ) {
+  'a replica requests its damaged decided entries from each member in turn'(context) {
     const bench = start(context)
     const asked = new Set<string>()
     for (let n = 0; n < 6; n++) {

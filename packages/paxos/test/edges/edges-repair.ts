@@ -1,5 +1,5 @@
-// Odd cases of a repair: how an acceptor's log is made the leader's before it comes into step, where
-// messages are lost, or overtake each other.
+// Edge cases of log repair, in which a leader makes the log of an acceptor match its own while messages are lost or
+// reordered.
 import { encodeUtf8 } from '@quorate/core'
 import type { Effects } from '@quorate/core'
 import { expect } from 'vitest'
@@ -33,7 +33,9 @@ function sentTo(peer: string, { send }: Effects<PaxosMessage>): number[] {
 }
 
 export const repairEdges: Readonly<Record<string, Scenario>> = {
-  'a repair begins only where both logs hold the same entry'({ tracer }) {
+  "an acceptor refuses a log repair if the preceding entry differs from the leader's entry"({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     for (let n = 0; n < 2; n++) {
       bench.from('b', accept(b1, [0, 0], entriesOf(1, b1, b1)))
@@ -47,7 +49,7 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(sendAfterPersist[0]?.message).toMatchObject({ type: 'promise', length: 2 })
   },
 
-  'a repair that ends before what is decided here cuts nothing of that'({ tracer }) {
+  'a log repair does not truncate entries that the acceptor knows to be decided'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('c', pulled(b1, 0, 3, entriesOf(1, b1, b1, b1)))
     bench.persisted()
@@ -63,7 +65,9 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(first.sendAfterPersist[0]?.message).toMatchObject(whole)
   },
 
-  'a repair cuts off no entry of its own ballot'({ tracer }) {
+  'a log repair does not truncate entries that were written in the ballot of the repairing leader'({
+    tracer,
+  }) {
     const before = new Bench(tracer)
     // b leads, and cannot be answered: what it decides with c is learned of c, and sent to no other replica.
     before.from('c', pulled(b1, 0, 1, entriesOf(1, b1)))
@@ -97,7 +101,9 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(cut.persist).toMatchObject({ truncateFrom: 3, append: [] })
   },
 
-  'a repair keeps what has come of it when a message overtakes another'({ tracer }) {
+  'an acceptor keeps the progress of a log repair when messages are reordered or repeated'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     const all = entriesOf(1, b1, b1, b1, b1, b1)
     const send = (prev: number, end = prev + 1): Effects<PaxosMessage> =>
@@ -125,9 +131,7 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(other.from('b', again).send).toEqual([{ to: 'b', message: part(b1, 4) }])
   },
 
-  'a replica that lost what it had acknowledged says where it stands, even while it is repaired'({
-    tracer,
-  }) {
+  'an acceptor reports its lost entries again if a log repair leaves a gap'({ tracer }) {
     const recovered = {
       hardState: hardState(b1, b1, 0),
       lastIndex: 3,
@@ -148,9 +152,7 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(answer?.message).toMatchObject({ type: 'promise', floor: { length: 3 } })
   },
 
-  'a leader goes back once for each gap in a repair, and sends nothing twice that has come'({
-    tracer,
-  }) {
+  'a leader resends entries once for each gap reported during a log repair'({ tracer }) {
     const tail = entriesOf(1, b1, b1, b1, b1, b1, b1)
     const epochs = [
       { from: 0, epoch: 0 },

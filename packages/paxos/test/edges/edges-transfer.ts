@@ -1,4 +1,5 @@
-// The target of a leadership transfer: a voter that cannot lead would leave the group without a leader for a while.
+// The target of a leadership transfer. Choosing a voter that cannot lead would leave the group without a
+// leader for a while.
 import type { NodeId } from '@quorate/core'
 import { expect } from 'vitest'
 import type { PaxosMessage } from '../../src/wire/messages.ts'
@@ -32,9 +33,7 @@ function leaderOf(
 }
 
 export const transferEdges: Readonly<Record<string, Scenario>> = {
-  'a replica that prepares for a removed leader claims no transfer, whatever it has accepted since'({
-    tracer,
-  }) {
+  'a campaign requested by a removed leader does not override the leases of acceptors'({ tracer }) {
     const bench = new Bench(tracer)
     const [b1, b3] = [ballot(1, 'b'), ballot(3, 'b')]
     bench.from('b', pulled(b1, 0, 1, [stopSign(1, b1, { voters: ['a', 'b'] }, 2)], 2))
@@ -52,7 +51,9 @@ export const transferEdges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  'leadership goes to a voter that can lead, where the leader chooses'(context) {
+  'a leadership transfer without a named target chooses a voter whose priority is above 0'(
+    context,
+  ) {
     for (const target of ['b', 'c']) {
       const bench = leaderOf(context, { b: 0, c: 0, [target]: 1 })
       const { send } = bench.step({ type: 'transferLeadership', id: 1, to: undefined })
@@ -62,7 +63,7 @@ export const transferEdges: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a better connection does not make a leader of a voter that cannot lead'(context) {
+  'a leader does not transfer leadership to a better connected voter whose priority is 0'(context) {
     for (const [priority, asked] of [
       [0, 0],
       [1, 1],

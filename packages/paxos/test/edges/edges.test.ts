@@ -1,4 +1,4 @@
-// Odd cases, one by one.
+// Runs each edge case as a test of its own.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { edges } from './edges.ts'

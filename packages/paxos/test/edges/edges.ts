@@ -1,4 +1,4 @@
-// Odd cases at one core, by single steps: what a network or a disk does once in a year.
+// Rare network and disk events, delivered to a single core one step at a time.
 import { encodeUtf8, membershipOf } from '@quorate/core'
 import { expect } from 'vitest'
 import {
@@ -39,7 +39,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
   ...repairEdges,
   ...transferEdges,
 
-  'a replica that waits to be replaced does not take over, though its leader asks it to'({
+  'a replica that waits for a state transfer ignores a request to take over leadership'({
     tracer,
   }) {
     const bench = new Bench(tracer)
@@ -50,7 +50,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'follower', epoch: b1 })
   },
 
-  'what no leader can have sent changes nothing'({ tracer }) {
+  'an acceptor ignores malformed accept messages'({ tracer }) {
     const bench = new Bench(tracer)
     const nonsense = [
       accept(b1, [0, 0], entriesOf(2, b1)),
@@ -65,14 +65,14 @@ export const edges: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'decided entries of a smaller ballot than those before them are not taken'({ tracer }) {
+  'a replica rejects fetched entries with a smaller ballot than the preceding entry'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', pulled(c2, 0, 1, entriesOf(1, c2)))
     bench.from('b', pulled(c2, 1, 2, entriesOf(2, b1)))
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, commitIndex: 1 })
   },
 
-  'a leader that stood still does not trust its lease, nor that no peer answers'({ tracer }) {
+  'a leader serves no read from its lease after a process pause'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const { epoch } = bench.core.status()
@@ -85,7 +85,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'read', id: 2, mode: 'lease' }).reads).toHaveLength(0)
   },
 
-  'a follower that stood still hears its leader before it looks for another'({ tracer }) {
+  'a follower postpones its election once after a process pause'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', accept(b1, [0, 0], []))
     bench.persisted()
@@ -97,7 +97,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'tick' }).send[0]?.message.type).toBe('ask')
   },
 
-  'what was asked of donors and came from the leader is no longer asked of them'({ tracer }) {
+  'a replica stops requesting entries from peers once the leader has sent those entries'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     const all = entriesOf(1, b1, b1, b1, b1, b1, b1, b1, b1, b1, b1)
     const first = bench.from('c', answer(1, 10)).send
@@ -117,7 +119,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  'old entries that arrive after the ballot they were read for are dropped'({ tracer }) {
+  'a deposed leader does not send the entries that it was reading from disk for a follower'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 100 } })
     bench.lead()
     const { epoch } = bench.core.status()
@@ -137,7 +141,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(late.send).toHaveLength(0)
   },
 
-  'a replica that joins is told of the members with old entries too'({ tracer }) {
+  'a leader sends the initial membership to a joining replica together with entries read from disk'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 100 } })
     bench.lead()
     const { epoch } = bench.core.status()
@@ -157,7 +163,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(given).toMatchObject({ to: 'l', message: { prev: 0, base: membershipOf(abc) } })
   },
 
-  'old entries that have been compacted meanwhile are offered as a snapshot'({ tracer }) {
+  'a leader offers a snapshot if the entries that a follower needs are compacted before they can be read'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 100 } })
     bench.lead()
     const { epoch } = bench.core.status()
@@ -175,7 +183,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(send.map(({ to, message }) => [to, message.type])).toEqual([['c', 'offer']])
   },
 
-  'a snapshot that is being fetched is not given up for a newer one'({ tracer }) {
+  'a follower does not abandon a snapshot fetch when the same leader offers a newer snapshot'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     const offer = (index: number, by: number): PaxosMessage => {
       return { type: 'offer', config: 1, ballot: by, snapshot: snapshotAt(index, b1), others: [] }
@@ -190,7 +200,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.from('c', offer(4, c2)).fetchSnapshot?.snapshot.index).toBe(4)
   },
 
-  'entries to be applied that could not be read are asked for again'({ tracer }) {
+  'a replica retries a failed disk read of entries that it must apply'({ tracer }) {
     const tail = entriesOf(3, b1)
     const recovered = {
       hardState: hardState(b1, b1, 3),
@@ -211,7 +221,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(apply.map(({ index }) => index)).toEqual([1, 2])
   },
 
-  'a read that asks a quorum asks again when the members have changed'({ tracer }) {
+  'a pending quorum read is sent again to the new voters after a membership change'({ tracer }) {
     const bench = new Bench(tracer, { paxos: { quorumReads: true } })
     bench.from('b', accept(b1, [0, 0], []))
     bench.persisted()
@@ -237,7 +247,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.from('d', { ...old, config: 2 }).reads).toEqual([{ id: 7, index: 1 }])
   },
 
-  'a configuration ends for a voter that has lost its state, and the next has the same members'({
+  'a leader starts a new configuration with unchanged members when a voter reports a lost disk'({
     tracer,
   }) {
     const bench = new Bench(tracer)
@@ -252,7 +262,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().membership.voters).toEqual(['a', 'b', 'c'])
   },
 
-  'a voter without its past counts for nothing'({ tracer }) {
+  'a voter that has lost its disk counts towards neither the prepare quorum nor the accept quorum'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.tick()
     for (const from of ['b', 'c']) bench.from(from, answer(1))
@@ -272,7 +284,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().commitIndex).toBe(1)
   },
 
-  'of several logs the one of the largest ballot is adopted, however short'({ tracer }) {
+  'a proposer adopts the log with the largest ballot, even if another log is longer'({ tracer }) {
     const bench = new Bench(tracer)
     bench.tick()
     for (const from of ['b', 'c']) bench.from(from, { ...answer(1), ballot: c2 })
@@ -285,7 +297,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(persist?.append).toMatchObject([{ index: 1, epoch: c2 }])
   },
 
-  'acceptances of another ballot, and late ones, move nothing'({ tracer }) {
+  'a leader ignores acceptances that belong to another ballot or arrive out of order'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const { epoch } = bench.core.status()
@@ -300,7 +312,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().peers[0]).toMatchObject({ id: 'b', matchIndex: 2 })
   },
 
-  'a lease counts from when the round was sent, not from when it was answered'({ tracer }) {
+  'a lease starts when the heartbeat is sent, not when the response arrives'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const { epoch } = bench.core.status()
@@ -314,13 +326,15 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'read', id: 2, mode: 'lease' }).reads).toHaveLength(0)
   },
 
-  'a replica that shows what a ballot decided has promised that ballot'({ tracer }) {
+  'a replica that fetches decided entries raises its promised ballot to the ballot of the sender'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.from('b', pulled(c2, 0, 1, entriesOf(1, b1)))
     expect(bench.core.status()).toMatchObject({ commitIndex: 1, epoch: c2 })
   },
 
-  'a replica that was removed, and is a voter again, has its own say'({ tracer }) {
+  'a voter that was removed and added again can campaign'({ tracer }) {
     const gone = stopSign(2, b1, { voters: ['b', 'c'] }, 2)
     const recovered = {
       hardState: hardState(b1, 0, 2),
@@ -345,7 +359,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().role).toBe('candidate')
   },
 
-  'what is decided in a ballot says nothing of a log that was accepted in another'({ tracer }) {
+  "an acceptor ignores a new leader's decided index until it has accepted that leader's log"({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     for (let n = 0; n < 2; n++) {
       bench.from('b', accept(b1, [0, 0], entriesOf(1, b1, b1)))
@@ -358,7 +374,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ epoch: c2, lastIndex: 2, commitIndex: 0 })
   },
 
-  'only what a snapshot holds is dropped from the log'({ tracer }) {
+  'a replica never compacts its log beyond the index of its snapshot'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', pulled(b1, 0, 3, entriesOf(1, b1, b1, b1)))
     bench.persisted()
@@ -372,7 +388,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ firstIndex: 3, lastIndex: 3 })
   },
 
-  'a leader reads only once all that it adopted is decided'({ tracer }) {
+  'a new leader answers reads only after all adopted entries are decided'({ tracer }) {
     const bench = new Bench(tracer)
     bench.tick()
     for (const from of ['b', 'c']) bench.from(from, { ...answer(1), ballot: b1 })
@@ -389,14 +405,16 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(reads).toEqual([{ id: 1, index: 1 }])
   },
 
-  'a follower that has not promised its leader is asked again'({ tracer }) {
+  'a leader resends prepare to a follower that has not promised its ballot'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const { send } = bench.from('c', heartbeatReply(0, 1))
     expect(send.map(({ to, message }) => [to, message.type])).toEqual([['c', 'prepare']])
   },
 
-  'a promise that comes while another log is adopted does not pass for that log'({ tracer }) {
+  'a new leader overwrites the undecided log of an acceptor whose promise came too late for adoption'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, { limits: { messageBytesMax: 8 } })
     // c has accepted two entries of ballot 1b; b three of 2c that begin differently, but answers late.
     bench.tick()
@@ -414,7 +432,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(repair?.message).toMatchObject({ prev: 0, entries: [{ index: 1, epoch: b1 }] })
   },
 
-  'a log that is damaged ends there, and its replica says how far it went'({ tracer }) {
+  'an acceptor with a damaged entry reports both its readable and its original log length'({
+    tracer,
+  }) {
     const recovered = {
       hardState: hardState(b1, b1, 1),
       lastIndex: 4,
@@ -448,7 +468,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(standing.sendAfterPersist[0]?.message).toMatchObject({ accepted: c2, floor: undefined })
   },
 
-  'a replica that lost what it had accepted counts beside a log that shows as much, and not before'({
+  'a proposer counts a promise from a damaged log only once another promise supplies the lost entries'({
     tracer,
   }) {
     const bench = new Bench(tracer)
@@ -463,9 +483,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'leader', lastIndex: 3 })
   },
 
-  'the log of one that lost what it had accepted is never adopted, however large its ballot'({
-    tracer,
-  }) {
+  'a proposer never adopts a log that has lost entries, even with the largest ballot'({ tracer }) {
     const bench = new Bench(tracer)
     bench.tick()
     for (const from of ['b', 'c']) bench.from(from, { ...answer(1), ballot: c2 })
@@ -477,7 +495,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'leader', lastIndex: 2 })
   },
 
-  'a follower that lost what it had acknowledged to its leader says where it stands'({ tracer }) {
+  'a follower that has lost accepted entries reports its remaining log length to the leader'({
+    tracer,
+  }) {
     const recovered = {
       hardState: hardState(b1, b1, 1),
       lastIndex: 4,
@@ -496,7 +516,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(more.sendAfterPersist[0]?.message).toMatchObject({ type: 'accepted', index: 2 })
   },
 
-  'damage after entries that lost is removed with them'({ tracer }) {
+  'a replica removes a damaged entry by truncating at an earlier conflicting entry'({ tracer }) {
     const recovered = {
       hardState: hardState(b1, b1, 1),
       lastIndex: 4,
@@ -512,7 +532,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(persist).toMatchObject({ truncateFrom: 2, append: [{ index: 2, epoch: c2 }] })
   },
 
-  'damage that a snapshot holds as well is not missed'({ tracer }) {
+  'a replica keeps its vote if all its damaged entries are covered by its snapshot'({ tracer }) {
     const recovered = {
       hardState: hardState(b1, b1, 3),
       snapshot: snapshotAt(3, b1),

@@ -16,7 +16,7 @@ const logs = ballots.flatMap((of) => lengths.map((length) => logOf(of, length)))
 const pairs = logs.flatMap((first) => logs.map((second) => [first, second] as const))
 
 test.each(lengths)(
-  'a proposer with %i entries decides the longest log of the largest ballot, in any order of promises',
+  'a proposer with a log of length %i adopts the longest log of the largest ballot, in any order of promises',
   (length) => {
     for (const [first, second] of pairs) {
       const r = follower({ members: five }, length)

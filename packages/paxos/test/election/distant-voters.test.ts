@@ -1,4 +1,4 @@
-// Voters between which a round trip takes longer than a heartbeat interval, and less than an election timeout.
+// Groups whose round-trip time is longer than a heartbeat interval and shorter than an election timeout.
 import type { Limits, NodeId } from '@quorate/core'
 import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -51,19 +51,22 @@ function writer(
   }
 }
 
-test.each([120, 400, 800])('with a round trip of %i ms they elect a leader, and the next', (ms) => {
-  const [group, live] = distant(ms)
-  for (const n of [1, 2]) {
-    live(5_000)
-    const leader = defined(group.leader(), 'a leader')
-    group.propose(leader, Uint8Array.of(n))
-    live(1_000)
-    expect(group.history.length).toBe(n)
-    group.crash(leader)
-  }
-})
+test.each([120, 400, 800])(
+  'voters with a round trip of %i ms elect a leader, and a successor after it crashes',
+  (ms) => {
+    const [group, live] = distant(ms)
+    for (const n of [1, 2]) {
+      live(5_000)
+      const leader = defined(group.leader(), 'a leader')
+      group.propose(leader, Uint8Array.of(n))
+      live(1_000)
+      expect(group.history.length).toBe(n)
+      group.crash(leader)
+    }
+  },
+)
 
-test('answers from before the last leader do not count', () => {
+test('a voter ignores late pre-election poll responses after it has heard from a leader', () => {
   const r = follower()
   r.tick()
   r.from('b', beat())
@@ -73,16 +76,19 @@ test('answers from before the last leader do not count', () => {
   expect(r.sent('prepare')).toEqual([])
 })
 
-test.each([360, 800])('with a round trip of %i ms a quorum read passes during writes', (ms) => {
-  const [group, live] = distant(ms, { quorumReads: true })
-  live(5_000)
-  const leader = defined(group.leader(), 'a leader')
-  const write = writer(group, leader, live)
-  write(1_000)
-  const read = group.read(leader === 'a' ? 'b' : 'a')
-  write(1_250)
-  expect(group.calls.get(read).state).toBe('done')
-})
+test.each([360, 800])(
+  'with a round trip of %i ms, a quorum read completes during continuous writes',
+  (ms) => {
+    const [group, live] = distant(ms, { quorumReads: true })
+    live(5_000)
+    const leader = defined(group.leader(), 'a leader')
+    const write = writer(group, leader, live)
+    write(1_000)
+    const read = group.read(leader === 'a' ? 'b' : 'a')
+    write(1_250)
+    expect(group.calls.get(read).state).toBe('done')
+  },
+)
 
 /** A distant group with a leader, and a function that lets time pass during 100 writes per second. */
 function busy(): [Group, NodeId, NodeId, (ms: number) => void] {
@@ -93,7 +99,7 @@ function busy(): [Group, NodeId, NodeId, (ms: number) => void] {
   return [group, leader, leader === 'a' ? 'b' : 'a', writer(group, leader, live, 5)]
 }
 
-describe('with a round trip of 400 ms, during writes,', () => {
+describe('during writes, with a round trip of 400 ms:', () => {
   const abc = ['a', 'b', 'c']
 
   test.each(['learner', 'new member'])('a %s becomes a voter', (kind) => {
@@ -106,7 +112,7 @@ describe('with a round trip of 400 ms, during writes,', () => {
     expect(statusOf(group, leader).membership.voters).toContain('d')
   })
 
-  test('a voter that has lost its disk is readmitted', () => {
+  test('a voter that has lost its disk regains its vote', () => {
     const [group, leader, other, write] = busy()
     write(500)
     group.loseDisk(other)
@@ -116,7 +122,7 @@ describe('with a round trip of 400 ms, during writes,', () => {
   })
 })
 
-test('a change is given up if its new voter fetches entries more slowly than they are written', () => {
+test('a membership change fails if its new voter fetches entries more slowly than they are written', () => {
   // One entry for each donor and round trip, which is 15 in a second.
   const options = { electionTimeoutMs: 400, promoteLagEntries: 0 }
   const [group, live] = distant(200, options, { messageBytesMax: 1 })
@@ -131,7 +137,7 @@ test('a change is given up if its new voter fetches entries more slowly than the
   expect(group.calls.get(call)).toMatchObject({ state: 'rejected', rejected: 'UNAVAILABLE' })
 })
 
-test('after one long entry a new voter fetches short ones faster than they are written', () => {
+test('a new voter catches up with many small writes even after fetching one long entry', () => {
   const options = { electionTimeoutMs: 400, promoteLagEntries: 0 }
   const [group, live] = distant(200, options, { messageBytesMax: 100 })
   live(2_000)

@@ -1,4 +1,4 @@
-// Ballot leader election and phase 1 at one replica: when it asks, prepares, promises and resigns.
+// Leader election and phase 1 at a single replica: when it polls its peers, prepares, promises and resigns.
 import type { NodeId } from '@quorate/core'
 import { decode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -46,10 +46,10 @@ const restarted = { recovered: { hardState: hardState(b1, b1, 0) } }
 describe('the election timer', () => {
   test.each<[string, NodeId, PaxosMessage]>([
     ['a heartbeat', 'b', beat()],
-    ['entries', 'b', accept(b1, [0, 0], entriesOf(1, b1))],
-    ['a decided index', 'b', { type: 'decide', config: 1, ballot: b1, decided: 0 }],
+    ['an accept message', 'b', accept(b1, [0, 0], entriesOf(1, b1))],
+    ['a decide message', 'b', { type: 'decide', config: 1, ballot: b1, decided: 0 }],
     ['a promise to a candidate', 'c', prepare(c2)],
-  ])('runs for an election timeout after %s', (_what, from, message) => {
+  ])('restarts with a full election timeout after %s', (_what, from, message) => {
     for (const electionTimeoutMs of [600, 3_000]) {
       const r = follower({ paxos: { electionTimeoutMs } })
       r.until(500)
@@ -58,7 +58,7 @@ describe('the election timer', () => {
     }
   })
 
-  test('is not reset by a leader of a smaller ballot', () => {
+  test('is not reset by messages from a leader with a smaller ballot', () => {
     const r = follower()
     r.from('c', prepare(c2))
     r.until(900)
@@ -73,12 +73,12 @@ describe('the election timer', () => {
     expect(new Set(times).size).toBe(4)
   })
 
-  test('is short in a new group, and a whole timeout after a restart', () => {
+  test('is short in a new group, but lasts a full timeout after a restart', () => {
     expectWithin(asksAt(new Recorded()), 0, 200)
     expectWithin(asksAt(new Recorded(restarted)), 1_000, 1_200)
   })
 
-  test('ends within a heartbeat interval or so where the leader resigns', () => {
+  test('expires within about one heartbeat interval after the leader resigns', () => {
     const r = follower()
     r.from('b', beat())
     r.from('b', beat({ happy: false }))
@@ -87,16 +87,16 @@ describe('the election timer', () => {
   })
 
   test.each([
-    [true, 3_000, 3_200],
-    [false, 2_010, 2_110],
-  ])('is two timeouts longer where the host should not lead (happy: %s)', (happy, least, most) => {
+    ['after a heartbeat', true, 3_000, 3_200],
+    ['after the leader resigns', false, 2_010, 2_110],
+  ])('lasts two extra election timeouts on a draining host %s', (_what, happy, least, most) => {
     const r = follower()
     r.core.avoidLeading?.(true)
     r.from('b', beat({ happy }))
     expectWithin(asksAt(r), least, most)
   })
 
-  test('runs five times in a row at priority 0, anew after each leader', () => {
+  test('waits five election timeouts at priority 0', () => {
     const paxos = { priority: 0, hibernateAfterMs: 0 }
     expectWithin(asksAt(new Recorded({ paxos })), 5_000, 5_200)
     const r = follower({ paxos })
@@ -105,7 +105,7 @@ describe('the election timer', () => {
     expectWithin(asksAt(r), 5_000, 5_200)
   })
 
-  test('never makes a learner prepare, nor does a request of the leader', () => {
+  test('never makes a learner campaign', () => {
     const r = new Recorded({ members: { voters: ['b', 'c'], learners: ['a'] } })
     r.until(7_000)
     for (const { to, round } of r.sent('ask')) r.from(to, answerOf(round))
@@ -117,7 +117,7 @@ describe('the election timer', () => {
 })
 
 describe('a voter without a leader', () => {
-  test('asks the other voters at each heartbeat interval, and keeps its ballot', () => {
+  test('polls the other voters at each heartbeat interval without raising its ballot', () => {
     const r = follower({ members: withLearner, paxos: { heartbeatIntervalMs: 40 } })
     r.now = r.core.wakeAt
     r.clear().until(90)
@@ -128,19 +128,54 @@ describe('a voter without a leader', () => {
 
   const all = { b: {}, c: {}, d: {}, e: {} }
   test.each<[string, number | undefined, Record<NodeId, Partial<Answer>>, PaxosOptions?]>([
-    ['all have no leader', 0, all],
-    ['a quorum has no leader', 100, { b: {}, c: {} }],
-    ['too few answer', undefined, { b: {} }],
-    ['a learner would complete the quorum', undefined, { b: {}, l: {} }],
-    ['an answer is of another round', undefined, { b: {}, c: { round: 0 } }],
-    ['one has a leader with a quorum', undefined, { ...all, e: { happy: true } }],
-    ['one has a leader without a quorum', 0, { ...all, e: { led: true } }],
-    ['one has a longer log', 0, { ...all, e: { decided: 9 } }],
-    ['one has a higher priority', 200, { b: {}, c: { priority: 2 } }],
-    ['one has the same priority', 100, { b: {}, c: { priority: 2 } }, { priority: 2 }],
-    ['four must promise', undefined, { b: {}, c: {} }, { quorums: { prepare: 4, accept: 2 } }],
-    ['four must accept', undefined, { b: {}, c: {} }, { quorums: { prepare: 2, accept: 4 } }],
-  ])('where %s prepares after %s ms', (_what, time, answers, paxos = {}) => {
+    ['campaigns at once if all peers report no leader', 0, all],
+    ['campaigns one poll later if only a quorum reports no leader', 100, { b: {}, c: {} }],
+    ['does not campaign if fewer voters than a quorum respond', undefined, { b: {} }],
+    [
+      'does not count the response of a learner towards the quorum for a campaign',
+      undefined,
+      { b: {}, l: {} },
+    ],
+    [
+      'does not count a response to an earlier poll towards the quorum for a campaign',
+      undefined,
+      { b: {}, c: { round: 0 } },
+    ],
+    [
+      'does not campaign if a peer reports a leader that has a quorum',
+      undefined,
+      { ...all, e: { happy: true } },
+    ],
+    [
+      'campaigns at once if a peer reports a leader that has no quorum',
+      0,
+      { ...all, e: { led: true } },
+    ],
+    ['campaigns at once even if a peer has a longer log', 0, { ...all, e: { decided: 9 } }],
+    [
+      'delays its campaign by an extra poll if a peer has a higher priority',
+      200,
+      { b: {}, c: { priority: 2 } },
+    ],
+    [
+      'does not delay its campaign for a peer with the same priority',
+      100,
+      { b: {}, c: { priority: 2 } },
+      { priority: 2 },
+    ],
+    [
+      'does not campaign if three voters respond and the prepare quorum is four',
+      undefined,
+      { b: {}, c: {} },
+      { quorums: { prepare: 4, accept: 2 } },
+    ],
+    [
+      'does not campaign if three voters respond and the accept quorum is four',
+      undefined,
+      { b: {}, c: {} },
+      { quorums: { prepare: 2, accept: 4 } },
+    ],
+  ])('%s', (_what, time, answers, paxos = {}) => {
     const r = new Recorded({ members: five, paxos })
     r.tick()
     r.clear()
@@ -151,7 +186,7 @@ describe('a voter without a leader', () => {
     expect(r.times('prepare')[0]).toBe(time)
   })
 
-  test('does not add up the answers of different rounds', () => {
+  test('does not combine responses to different polls into a quorum', () => {
     const r = new Recorded({ members: five })
     for (const [at, id] of ['b', 'c', 'd', 'e'].entries()) {
       r.tick()
@@ -161,7 +196,7 @@ describe('a voter without a leader', () => {
     expect(r.sent('prepare')).toEqual([])
   })
 
-  test('leaves a round to a higher priority anew after each leader, its own or that of a peer', () => {
+  test('defers to a higher-priority voter again each time a leader is lost', () => {
     for (const seen of [beat(), answerOf(2, { happy: true })]) {
       const r = follower()
       const round = (more: PaxosMessage[] = []): void => {
@@ -177,7 +212,7 @@ describe('a voter without a leader', () => {
     }
   })
 
-  test('stops asking when its leader is back', () => {
+  test('stops polling when it hears from its leader again', () => {
     const r = follower()
     r.tick()
     r.from('b', accept(b1, [0, 0], []))
@@ -185,11 +220,11 @@ describe('a voter without a leader', () => {
     expect(r.status).toMatchObject({ role: 'follower', leader: 'b', epoch: b1 })
   })
 
-  test.each<PaxosMessage>([
-    { type: 'ask', config: 1, ballot: ballot(7, 'c'), round: 1 },
-    answerOf(0, { ballot: ballot(7, 'c') }),
-    bare('nack', ballot(7, 'c')),
-  ])('prepares with its priority in the round after that of any $type', (message) => {
+  test.each<[string, PaxosMessage]>([
+    ["a peer's poll", { type: 'ask', config: 1, ballot: ballot(7, 'c'), round: 1 }],
+    ['a poll response', answerOf(0, { ballot: ballot(7, 'c') })],
+    ['a refusal', bare('nack', ballot(7, 'c'))],
+  ])('campaigns with a ballot one round above the ballot that it saw in %s', (_what, message) => {
     const r = new Recorded({ paxos: { priority: 42 } })
     r.from('c', message)
     expect(r.status.epoch).toBe(0)
@@ -197,7 +232,7 @@ describe('a voter without a leader', () => {
     expect(ballotParts(r.status.epoch)).toEqual({ round: 8, priority: 42, rank: 0 })
   })
 
-  test('is reported to the leader by the peers that it asks, for two timeouts', () => {
+  test('is reported to the leader as disconnected by the peers that it polls', () => {
     const r = follower({ members: withLearner })
     for (const id of ['b', 'c', 'l']) r.from(id, { type: 'ask', config: 1, ballot: b1, round: 1 })
     for (r.now of [0, 1_999, 2_000]) r.from('b', beat())
@@ -205,7 +240,7 @@ describe('a voter without a leader', () => {
   })
 })
 
-test('an answer has the state of the replica, and promises nothing', () => {
+test('a replica answers a pre-election poll without writing to disk', () => {
   const asked = (r: Recorded): unknown => {
     const { persist } = r.clear().from('c', { type: 'ask', config: 1, ballot: c2, round: 7 })
     expect(persist).toBeUndefined()
@@ -228,7 +263,7 @@ test('an answer has the state of the replica, and promises nothing', () => {
 })
 
 describe('a proposer', () => {
-  test('shows its log to the voters, once its own promise is durable', () => {
+  test('sends prepare only after its own promise is durable', () => {
     const r = follower({ members: withLearner }, 3, 2)
     r.campaign()
     const state = { accepted: b1, length: 3, decided: 2, transfer: false, afterPersist: true }
@@ -236,7 +271,7 @@ describe('a proposer', () => {
     expect(r.status).toMatchObject({ role: 'candidate', leader: undefined })
   })
 
-  test('repeats its request to those that have not promised, and gives up after a timeout', () => {
+  test('resends prepare to silent voters until an election timeout has passed', () => {
     const r = candidate({ members: five })
     r.until(250)
     r.sync()
@@ -251,7 +286,7 @@ describe('a proposer', () => {
     expectWithin(asksAt(r.clear()), 500, 1_500)
   })
 
-  test('gives up where its own disk takes longer than a timeout, and counts no promise then', () => {
+  test('gives up if writing its own promise takes longer than an election timeout', () => {
     const r = candidate()
     r.until(1_000)
     for (const id of ['b', 'c']) r.from(id, promise(a1))
@@ -259,7 +294,7 @@ describe('a proposer', () => {
     expect(r.status.role).toBe('follower')
   })
 
-  test('does not count its own promise when an earlier batch is durable', () => {
+  test('does not count its own promise while only an earlier write is durable', () => {
     const r = follower()
     r.from('b', accept(b1, [0, 0], entriesOf(1, b1)))
     r.campaign()
@@ -268,7 +303,7 @@ describe('a proposer', () => {
     expect(r.status.role).toBe('candidate')
   })
 
-  test('counts its log for a decision only once that is durable under its own ballot', () => {
+  test('counts its own log towards a decision only after storing the log under the new ballot', () => {
     const r = follower({}, 1)
     r.campaign()
     r.sync()
@@ -279,7 +314,7 @@ describe('a proposer', () => {
     expect(r.status.commitIndex).toBe(1)
   })
 
-  test('counts a damaged log beside a whole one that has as much', () => {
+  test('counts the promise of a voter with a damaged log only if an intact log is at least as long', () => {
     const roles = [2, 3].map((length) => {
       const r = follower({ members: five }, length)
       r.campaign()
@@ -292,16 +327,20 @@ describe('a proposer', () => {
   })
 
   test.each([
-    [undefined, 'leader'],
-    [{ prepare: 2, accept: 1 }, 'candidate'],
-  ])('of two, with quorums of %j, is %s with the promise of an empty voter', (quorums, role) => {
+    ['counts the promise of a voter with an empty disk under default quorums', undefined, 'leader'],
+    [
+      'does not count the promise of a voter with an empty disk if the accept quorum is one',
+      { prepare: 2, accept: 1 },
+      'candidate',
+    ],
+  ])('in a group of two %s', (_what, quorums, role) => {
     const r = candidate({ members: { voters: ['a', 'b'] }, paxos: { quorums } })
     r.sync()
     r.from('b', promise(a1, { blank: true }))
     expect(r.status.role).toBe(role)
   })
 
-  test('that is the only voter waits for its disk however long it takes', () => {
+  test('that is the only voter never times out while waiting for its disk', () => {
     const r = new Recorded({ members: { voters: ['a'] } })
     r.until(5_000)
     r.sync()
@@ -309,11 +348,11 @@ describe('a proposer', () => {
   })
 
   test.each<[string, NodeId, PaxosMessage]>([
-    ['of a learner', 'l', promise(a1)],
-    ['of a stranger', 'x', promise(a1)],
-    ['of another ballot', 'b', promise(a1 + 1)],
-    ['of another configuration', 'b', promise(a1, { config: 2 })],
-    ['that has decided more than it holds', 'b', promise(a1, { decided: 1 })],
+    ['from a learner', 'l', promise(a1)],
+    ['from a non-member', 'x', promise(a1)],
+    ['for another ballot', 'b', promise(a1 + 1)],
+    ['for another configuration', 'b', promise(a1, { config: 2 })],
+    ['whose decided index exceeds its log length', 'b', promise(a1, { decided: 1 })],
     ['with entries of a larger ballot', 'b', promise(a1, { entries: entriesOf(1, c2) })],
   ])('does not count a promise %s', (_what, from, message) => {
     const r = candidate({ members: withLearner })
@@ -324,7 +363,7 @@ describe('a proposer', () => {
     expect(r.status).toMatchObject({ role: 'leader', lastIndex: 0 })
   })
 
-  test('adopts the longest log of the largest ballot, and what any voter has decided', () => {
+  test('adopts the longest log of the largest ballot', () => {
     const r = follower({ members: five }, 1)
     r.campaign()
     const { epoch } = r.status
@@ -344,7 +383,7 @@ describe('a proposer', () => {
     expect(r.status).toMatchObject({ role: 'leader', lastIndex: 4, commitIndex: 2 })
   })
 
-  test('fetches the adopted log in parts, asks again, and has a timeout for each part', () => {
+  test('fetches the adopted log in parts, and restarts its timeout for each part', () => {
     const r = follower()
     r.campaign()
     r.sync()
@@ -364,7 +403,10 @@ describe('a proposer', () => {
     expect(r.status.role).toBe('leader')
   })
 
-  test.each([candidate, leader])('yields to a larger ballot that a member reports', (make) => {
+  test.each([
+    ['campaigning', candidate],
+    ['leading', leader],
+  ])('that is %s steps down when a member reports a larger ballot', (_what, make) => {
     const r = make()
     const { role } = r.status
     r.from('x', bare('nack', c2))
@@ -377,7 +419,7 @@ describe('a proposer', () => {
 })
 
 describe('an acceptor', () => {
-  test('writes its promise before it answers, and answers a repetition without a write', () => {
+  test('stores its promise before it answers a prepare', () => {
     const r = follower({}, 3, 1)
     const { persist } = r.from('c', prepare(c2))
     const stored = decode(hardStateCodec, persist?.hardState as Uint8Array)
@@ -394,7 +436,7 @@ describe('an acceptor', () => {
     beat({ decided: 1 }),
     { type: 'decide', config: 1, ballot: b1, decided: 1 },
     bare('takeOver', b1),
-  ])('refuses a $type of a smaller ballot, and of a replica that does not own it', (message) => {
+  ])('refuses a message of type $type whose ballot is below the promised ballot', (message) => {
     const r = follower({}, 1)
     r.from('c', message)
     r.from('a', message)
@@ -405,13 +447,29 @@ describe('an acceptor', () => {
     expect(r.status).toMatchObject({ role: 'follower', epoch: c2, lastIndex: 1, commitIndex: 0 })
   })
 
-  test.each<[Partial<Prepare>, number[]]>([
-    [{ accepted: 0, length: 9, decided: 1 }, [2, 3]],
-    [{ accepted: b1, length: 3, decided: 1 }, [4]],
-    [{ accepted: b1, length: 3, decided: 0 }, [1, 2]],
-    [{ accepted: b1, length: 4, decided: 1 }, []],
-    [{ accepted: b1 + 1, length: 1, decided: 1 }, []],
-  ])('sends a proposer with %j the entries %j, in one message', (standing, indexes) => {
+  test.each<[string, Partial<Prepare>, number[]]>([
+    [
+      "the entries after the proposer's decided index if the proposer's log has a smaller ballot",
+      { accepted: 0, length: 9, decided: 1 },
+      [2, 3],
+    ],
+    [
+      'only the missing entry if the proposer has a shorter log of the same ballot',
+      { accepted: b1, length: 3, decided: 1 },
+      [4],
+    ],
+    [
+      "the entries after the proposer's decided index if the proposer has decided fewer entries",
+      { accepted: b1, length: 3, decided: 0 },
+      [1, 2],
+    ],
+    ['no entries if the proposer has the same log', { accepted: b1, length: 4, decided: 1 }, []],
+    [
+      "no entries if the proposer's log has a larger ballot",
+      { accepted: b1 + 1, length: 1, decided: 1 },
+      [],
+    ],
+  ])('includes in its promise %s', (_what, standing, indexes) => {
     const r = follower({ limits: { messageBytesMax: 12 } }, 4, 1)
     r.from('c', prepare(c2, standing))
     expect(r.sent('promise')[0]?.entries.map(({ index }) => index)).toEqual(indexes)
@@ -419,15 +477,27 @@ describe('an acceptor', () => {
 
   test.each<[string, number, () => Recorded]>([
     ['in a new group', 0, () => new Recorded()],
-    ['after a restart', 1_000, () => new Recorded(restarted)],
-    ['after a restart, by its option', 600, () => new Recorded({ ...restarted, paxos: short })],
-    ['after a heartbeat', 1_000, () => granting()],
-    ['after a heartbeat, by its option', 600, () => granting(short)],
-    ['after its leader has resigned', 0, () => granting({}, 'b', b1)],
-    ['after an earlier leader has resigned', 1_000, () => granting({}, 'b', ballot(0, 'b'))],
-    ['after another replica has resigned', 1_000, () => granting({}, 'c', b1)],
-    ['as a leader with a lease', 900, () => leader()],
-  ])('%s promises another ballot after %i ms', (_when, ms, make) => {
+    ['that has restarted', 1_000, () => new Recorded(restarted)],
+    [
+      'that has restarted with an election timeout of 600 ms',
+      600,
+      () => new Recorded({ ...restarted, paxos: short }),
+    ],
+    ['that has received a heartbeat', 1_000, () => granting()],
+    [
+      'with an election timeout of 600 ms that has received a heartbeat',
+      600,
+      () => granting(short),
+    ],
+    ['whose leader has resigned', 0, () => granting({}, 'b', b1)],
+    [
+      'that has received the resignation of an earlier leader',
+      1_000,
+      () => granting({}, 'b', ballot(0, 'b')),
+    ],
+    ['that has received a resignation from a non-leader', 1_000, () => granting({}, 'c', b1)],
+    ['that is the leader and holds a lease', 900, () => leader()],
+  ])('%s promises a new ballot after a wait of %i ms', (_when, ms, make) => {
     const r = make()
     const start = r.now
     for (const after of ms === 0 ? [0] : [ms - 1, ms]) {
@@ -446,13 +516,13 @@ describe('an acceptor', () => {
     return r
   }
 
-  test('promises a larger ballot to the holder of its lease at once', () => {
+  test('immediately promises a larger ballot if the proposer is the current lease holder', () => {
     const r = granting()
     r.from('b', prepare(ballot(2, 'b')))
     expect(r.status.epoch).toBe(ballot(2, 'b'))
   })
 
-  test('confirms a leader only after its promise is durable', () => {
+  test('answers a heartbeat only after its promise is durable', () => {
     const r = new Recorded({ paxos: { priority: 4 } })
     r.from('b', prepare(b1))
     r.from('b', beat({ round: 5 }))
@@ -466,7 +536,7 @@ describe('an acceptor', () => {
 })
 
 describe('a leader', () => {
-  test('announces itself at once, and then at each multiple of the heartbeat interval', () => {
+  test('sends a heartbeat at once, and then at each multiple of the heartbeat interval', () => {
     const r = candidate({ members: withLearner, paxos: { heartbeatIntervalMs: 50 } })
     r.sync()
     r.until(20)
@@ -486,7 +556,7 @@ describe('a leader', () => {
     expect(r.status).toMatchObject({ role: 'follower', leader: undefined })
   })
 
-  test('takes an acceptance as a sign of life, as it does an answer to a heartbeat', () => {
+  test('counts an acceptance, like a heartbeat response, as proof that a voter is reachable', () => {
     const r = leader()
     r.answering.clear()
     r.until(900)
@@ -495,7 +565,7 @@ describe('a leader', () => {
     expect(r.status.role).toBe('leader')
   })
 
-  test('does not take an empty voter for a quorum, and soon asks for another leader', () => {
+  test('resigns if its quorum depends on a voter that has lost its disk', () => {
     const r = leader({}, ['c'])
     r.answering.set('b', { blank: true, briefed: false })
     r.until(1_110)
@@ -503,7 +573,7 @@ describe('a leader', () => {
     expectWithin(r.times('ask')[0], 1_010, 1_110)
   })
 
-  test('is deposed by an answer of a larger ballot', () => {
+  test('is deposed by a heartbeat response with a larger ballot', () => {
     const r = leader()
     r.confirm('b', { ballot: c2 })
     expect(r.status.role).toBe('follower')
@@ -511,7 +581,7 @@ describe('a leader', () => {
 })
 
 describe('a transfer of leadership', () => {
-  test('waits for the log of its target, refuses other calls, and ends when the target leads', () => {
+  test('starts only once the target has the whole log', () => {
     const r = leader()
     r.commit([1], ['c'])
     const call = r.transfer('b')
@@ -530,14 +600,14 @@ describe('a transfer of leadership', () => {
     expect(r.outcome(call)).toMatchObject({ done: true })
   })
 
-  test('makes its target prepare at once, whatever lease it has granted', () => {
+  test('makes its target prepare at once, even if the target has granted a lease', () => {
     const r = follower({ paxos: { priority: 0 } })
     r.from('b', beat())
     r.from('b', bare('takeOver', b1))
     expect(r.sent('prepare')).toMatchObject([{ transfer: true }, { transfer: true }])
   })
 
-  test('is abandoned after an election timeout, and writes go on', () => {
+  test('is abandoned after an election timeout, so that writes resume', () => {
     const r = leader()
     r.until(30)
     const call = r.transfer('b')
@@ -546,7 +616,7 @@ describe('a transfer of leadership', () => {
     expect(r.outcome(r.propose(1))).toBeUndefined()
   })
 
-  test('fails where the former leader is elected again', () => {
+  test('fails if the former leader is elected again', () => {
     const r = leader()
     const call = r.transfer('b')
     r.from('b', bare('nack', b1))
@@ -556,7 +626,7 @@ describe('a transfer of leadership', () => {
     expect(r.outcome(call)).toMatchObject({ code: 'UNAVAILABLE', leader: 'a' })
   })
 
-  test('goes to no learner, stranger or voter without its state', () => {
+  test('is refused if the target is a learner, a non-member or a voter that lost its state', () => {
     const r = leader({ members: withLearner })
     r.confirm('c', { blank: true, briefed: false })
     for (const to of ['l', 'x', 'c']) {
@@ -564,7 +634,7 @@ describe('a transfer of leadership', () => {
     }
   })
 
-  test('does not ask a voter whose log is not synchronised, though there are no entries', () => {
+  test('waits for a first acceptance from its target, even if the log is empty', () => {
     const r = leader({}, ['c'])
     r.transfer('c')
     r.from('c', promise(a1))
@@ -574,10 +644,25 @@ describe('a transfer of leadership', () => {
   })
 
   test.each([
-    [3, false, []],
-    [4, false, [200, 10_200]],
-    [1, true, [200, 10_200]],
-  ])('from priority 3 to %i (leader to avoid: %s) is tried at %j', (priority, avoid, times) => {
+    [
+      'does not start automatically if no voter has a higher priority than the leader',
+      3,
+      false,
+      [],
+    ],
+    [
+      'starts automatically if a voter has a higher priority than the leader',
+      4,
+      false,
+      [200, 10_200],
+    ],
+    [
+      'starts automatically if the leader is draining, even if the target has a lower priority',
+      1,
+      true,
+      [200, 10_200],
+    ],
+  ])('%s', (_what, priority, avoid, times) => {
     const r = leader({ paxos: { priority: 3, hibernateAfterMs: 0 } })
     r.answering.set('b', { priority: 0 }).set('c', { priority })
     r.until(100)
@@ -588,9 +673,9 @@ describe('a transfer of leadership', () => {
   })
 
   test.each([
-    [false, [10_000, 20_000]],
-    [true, [10_000, 10_000, 10_000]],
-  ])('from priority 0 (leader to avoid: %s) is repeated after %j', (avoid, pauses) => {
+    ['growing intervals', false, [10_000, 20_000]],
+    ['a constant interval if that leader is draining', true, [10_000, 10_000, 10_000]],
+  ])('away from a leader of priority 0 is retried at %s', (_what, avoid, pauses) => {
     const r = leader({ paxos: { priority: 0, hibernateAfterMs: 0 } })
     r.core.avoidLeading?.(avoid)
     r.until(31_000)

@@ -1,4 +1,4 @@
-// A heartbeat that reaches a new voter after its configuration has ended: its round means nothing in the next one.
+// A heartbeat that reaches a new voter after its configuration has ended. Its round number is invalid in the next one.
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import type { PaxosMessage } from '../../src/index.ts'
@@ -40,7 +40,7 @@ function joined(): Group {
   return group
 }
 
-test('the answer to a heartbeat of the previous configuration renews no lease', () => {
+test('a response to a heartbeat of the previous configuration does not renew the lease', () => {
   const group = joined()
   const late = group.matching({ to: 'd', where: ({ type }) => type === 'heartbeat' }).at(-1)!
   exchange(group, 'a', 'heartbeatReply')

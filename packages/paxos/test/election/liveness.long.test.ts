@@ -321,7 +321,7 @@ const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
 const seeds =
   only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
 
-test('a group recovers from interrupted changes once all hosts run', () => {
+test('a group recovers from interrupted membership changes once all hosts are running', () => {
   expect(seeds.length).toBeGreaterThan(0)
   for (const seed of seeds) {
     const run = new Run(seed)

@@ -1,5 +1,5 @@
-// The bytes of messages and hard state: what was written is read, and whatever else comes is refused
-// with `MALFORMED` and nothing worse.
+// The encoding of messages and hard states: valid values survive a round trip, and all other input is refused
+// with `MALFORMED`.
 import type { Entry, EntryKind } from '@quorate/core'
 import { ByteWriter, decode, encode, isQuorateError } from '@quorate/core'
 import fc from 'fast-check'
@@ -131,7 +131,7 @@ function readAny(bytes: Uint8Array): PaxosMessage | undefined {
 }
 
 describe('messages', () => {
-  test('are read as they were written', () => {
+  test('are unchanged by encoding and decoding', () => {
     fc.assert(
       fc.property(message, (given) => {
         expect(decode(paxosCodec, encode(paxosCodec, given))).toEqual(given)
@@ -140,7 +140,7 @@ describe('messages', () => {
     )
   })
 
-  test('are written one way only: what can be read is written as the same bytes', () => {
+  test('have exactly one valid encoding', () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (given, at, byte) => {
         const bytes = encode(paxosCodec, given)
@@ -152,7 +152,7 @@ describe('messages', () => {
     )
   })
 
-  test('that are cut off anywhere are refused', () => {
+  test('are refused if they are truncated at any byte', () => {
     fc.assert(
       fc.property(message, fc.nat(), (given, at) => {
         const bytes = encode(paxosCodec, given)
@@ -162,7 +162,7 @@ describe('messages', () => {
     )
   })
 
-  test('that are noise are refused or read, never more', () => {
+  test('made of random bytes are decoded or refused, but cause no unexpected error', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         noise[0] = 1
@@ -172,13 +172,13 @@ describe('messages', () => {
     )
   })
 
-  test('of another version or kind are refused', () => {
+  test('with an unknown version or type are refused', () => {
     expect(readAny(new Uint8Array([1, 18, 1, 0]))).toEqual({ type: 'wake', config: 1, ballot: 0 })
     expect(readAny(new Uint8Array([2, 18, 1, 0]))).toBeUndefined()
     expect(readAny(new Uint8Array([1, 19, 1, 0]))).toBeUndefined()
   })
 
-  test('that announce more entries than can follow are refused before anything is allocated', () => {
+  test('that declare more entries than their size allows are refused', () => {
     const writer = new ByteWriter()
     for (const byte of [1, 3]) writer.uint8(byte)
     for (const value of [1, 1, 0, 0, 0, 0, 2 ** 40]) writer.varint(value)
@@ -225,12 +225,12 @@ describe('the released format', () => {
     ['inspect', 16, { token: 3 }, [3]],
     ['inspected', 17, { token: 3, length: 4, blank: yes }, [3, 4, 1]],
     ['refill', 19, { index: 3 }, [3]],
-  ])('of %s is read', (type, kind, fields, body) => {
+  ])('of the %s message is still decoded', (type, kind, fields, body) => {
     const bytes = Uint8Array.of(1, kind, 7, 9, ...body)
     expect(decode(paxosCodec, bytes)).toEqual({ type, config: 7, ballot: 9, ...fields })
   })
 
-  test('of a hard state is read, and no other version or flag', () => {
+  test('of the hard state is still decoded', () => {
     const read = (...bytes: number[]): unknown => decode(hardStateCodec, Uint8Array.from(bytes))
     const head = { promised: 9, accepted: 8, decided: 7, lostStateUpTo: 6 }
     expect(read(1, 9, 8, 7, 6, 2, 10, 11)).toEqual({ ...head, floor })
@@ -244,7 +244,7 @@ describe('the released format', () => {
   })
 })
 
-test('a hard state is read as it was written, and none that contradicts itself', () => {
+test('a valid hard state is unchanged by encoding and decoding', () => {
   fc.assert(
     fc.property(
       number,
@@ -281,7 +281,7 @@ test('a hard state is read as it was written, and none that contradicts itself',
   )
 })
 
-test('ballots are ordered by round, priority and rank, and each has one owner', () => {
+test("ballots are ordered by round, then by priority, then by the proposer's position among the voters", () => {
   const part = fc.record({
     round: fc.integer({ min: 1, max: 2 ** 40 }),
     priority: fc.nat(100),

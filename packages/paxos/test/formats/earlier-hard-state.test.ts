@@ -1,4 +1,5 @@
-// A salvage that finds neither copy of the latest hard states keeps an earlier one, with entries of larger ballots.
+// Starting from a salvaged disk that has lost its latest hard state, so that log entries have larger ballots
+// than the hard state.
 import type { DurableState, Entry, NodeId } from '@quorate/core'
 import {
   createRandom,
@@ -71,7 +72,7 @@ function stopSign(voters: readonly NodeId[], version: number): Pick<Entry, 'kind
   return { kind: 'membership', payload: encode(membershipCodec, membershipOf({ voters }, version)) }
 }
 
-test('the only voter leads with entries of a larger ballot than its hard state has', () => {
+test('the only voter leads even if its entries have a larger ballot than its hard state', () => {
   const core = salvaged(['a'])
   core.step({ type: 'tick' }, 0)
   for (const seq of [1, 2]) core.step({ type: 'persisted', seq }, 0)
@@ -79,7 +80,7 @@ test('the only voter leads with entries of a larger ballot than its hard state h
   expect(core.status().epoch).toBeGreaterThan(LATER)
 })
 
-test('one of several voters promises the ballot of a later snapshot, whose entries are decided', () => {
+test('a voter whose snapshot is newer than its hard state promises the ballot of that snapshot', () => {
   const voters = ['a', 'b', 'c']
   const membership = membershipOf({ voters })
   const snapshot = { id: 's', index: 1, epoch: LATER, membership, sizeBytes: 0, checksum: 0 }
@@ -89,27 +90,27 @@ test('one of several voters promises the ballot of a later snapshot, whose entri
   expect(core.status().epoch).toBe(LATER)
 })
 
-test('one of several voters stops, since it would report too small an accepted ballot', () => {
+test('a voter with peers throws if its entries have a larger ballot than its hard state', () => {
   const core = salvaged(['a', 'b', 'c'])
   expect(() => core.step({ type: 'tick' }, 0)).toThrow('no entry is of a larger ballot')
 })
 
-test.each([[['a']], [['a', 'b', 'c']]])(
-  'the only voter leads with entries after a stop-sign that ended the membership of %j',
-  (before) => {
-    const command = { kind: 'command', payload: encodeUtf8('kept') } as const
-    const core = salvaged(before, afterStopSign(['a'], command))
-    core.step({ type: 'tick' }, 0)
-    for (const seq of [1, 2]) core.step({ type: 'persisted', seq }, 0)
-    expect(core.status()).toMatchObject({
-      role: 'leader',
-      commitIndex: 2,
-      membership: { version: 2 },
-    })
-  },
-)
+test.each([
+  ['remains the only voter', ['a']],
+  ['becomes the only voter', ['a', 'b', 'c']],
+])('a voter decides its salvaged entries if it %s in a change of members', (_what, before) => {
+  const command = { kind: 'command', payload: encodeUtf8('kept') } as const
+  const core = salvaged(before, afterStopSign(['a'], command))
+  core.step({ type: 'tick' }, 0)
+  for (const seq of [1, 2]) core.step({ type: 'persisted', seq }, 0)
+  expect(core.status()).toMatchObject({
+    role: 'leader',
+    commitIndex: 2,
+    membership: { version: 2 },
+  })
+})
 
-test('a voter that was the only one stops, since it would decide entries of several voters alone', () => {
+test('if a salvaged log shows that a one-voter group has grown, the first voter throws instead of deciding alone', () => {
   const core = salvaged(['a'], afterStopSign(['a', 'b', 'c'], stopSign(['a', 'b'], 3)))
   expect(() => core.step({ type: 'tick' }, 0)).toThrow('no entry is of a larger ballot')
 })

@@ -25,9 +25,12 @@ function promoted(voters: readonly NodeId[]): Group {
   return group
 }
 
-test.each([[['a']], [['a', 'b']]])(
-  'a leader of %j leaves its reads to the configuration after an adopted stop-sign',
-  (voters) => {
+test.each([
+  ['one voter', ['a']],
+  ['two voters', ['a', 'b']],
+])(
+  'a leader that adopts a stop-sign serves no read from the old configuration of %s',
+  (_what, voters) => {
     const group = promoted(voters)
     group.partition(voters, LEARNERS)
     live(group, 2_000)
@@ -45,7 +48,7 @@ test.each([[['a']], [['a', 'b']]])(
   },
 )
 
-test('a leader that should not lead leaves an adopted stop-sign that it cannot decide', () => {
+test('a draining leader that cannot decide an adopted stop-sign transfers leadership to another voter', () => {
   const voters = ['a', 'b', 'c', 'd', 'e']
   const group: Group = new CoreCluster({ consensus: paxos(), members: { voters } })
   group.campaign('a')

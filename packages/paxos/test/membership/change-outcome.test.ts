@@ -1,4 +1,4 @@
-// A change of members is completed by the replica that began it, which may hear of its success late.
+// The result of a membership change when the replica that began it learns of its success late.
 import { expect, test, vi } from 'vitest'
 import type { Membership, NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -6,7 +6,7 @@ import type { PaxosMessage } from '../../src/index.ts'
 import { paxos } from '../../src/index.ts'
 import { live, loseAll, statusOf } from '../support/group.ts'
 
-test('a change completes with its own members, also where the group has changed again', () => {
+test('a membership change returns the requested membership even if a later change has followed', () => {
   const group = new CoreCluster<PaxosMessage>({
     consensus: paxos({ hibernateAfterMs: 0 }),
     members: { voters: ['a', 'b', 'c', 'd'] },

@@ -1,5 +1,5 @@
-// A leader that decides with fewer voters than an election needs: it must stay, and be able to replace those that are down.
-// And the reverse: a voter that could be elected, but could not decide, must not campaign.
+// Groups whose prepare and accept quorums differ in size. A leader must stay while no successor can be elected,
+// and a voter that could be elected but could not decide must not campaign.
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../../src/index.ts'
@@ -20,7 +20,7 @@ function started(): Group {
   return group
 }
 
-test('voters that are down are replaced while a readmission waits for them', () => {
+test('a crashed voter can be replaced while another voter is recovering from a lost disk', () => {
   const group = started()
   group.crash('d')
   live(group, 1_000)
@@ -34,7 +34,7 @@ test('voters that are down are replaced while a readmission waits for them', () 
   expect(group.leader()).toBeDefined()
 })
 
-test('a leader makes no automatic transfer until enough voters can promise', () => {
+test('a draining leader starts no automatic transfer while fewer voters than a prepare quorum are running', () => {
   const group = started()
   group.crash('d')
   live(group, 1_000)
@@ -49,7 +49,7 @@ test('a leader makes no automatic transfer until enough voters can promise', () 
   expect(statusOf(group, 'a').leader).toBe('b')
 })
 
-test('a leader does not count on the promise of a voter that has lost its disk', () => {
+test('a draining leader keeps leading if an election would need a voter that has lost its disk', () => {
   const group = started()
   group.loseDisk('c')
   group.restart('c')
@@ -62,7 +62,7 @@ test('a leader does not count on the promise of a voter that has lost its disk',
   expect(group.leader()).toBe('a')
 })
 
-test('a leader counts on the promise of a voter that only others reach', () => {
+test('a leader transfers leadership to a voter that, unlike the leader, reaches a prepare quorum', () => {
   const group = started()
   group.cut('a', 'd')
   group.cut('d', 'a')
@@ -70,7 +70,7 @@ test('a leader counts on the promise of a voter that only others reach', () => {
   expect(statusOf(group, 'd').leader).toBe('b')
 })
 
-test('a leader whose disk stalls stays while too few voters can promise', () => {
+test('a leader whose disk stalls keeps leading while too few voters could elect a successor', () => {
   const group = started()
   group.crash('d')
   group.propose('a', Uint8Array.of(1))
@@ -85,7 +85,7 @@ test('a leader whose disk stalls stays while too few voters can promise', () => 
 test.each([
   ['an active', 1_000],
   ['a hibernating', 11_000],
-])('a requested transfer in %s group needs enough voters that can promise', (_, idleMs) => {
+])('a leadership transfer in %s group times out if no prepare quorum is running', (_, idleMs) => {
   const group = started()
   group.restart('e')
   live(group, idleMs)
@@ -104,7 +104,7 @@ test.each([
   expect(group.leader()).toBe('b')
 })
 
-test('a leader stays if only the links of several voters together reach a quorum', () => {
+test('a leader keeps leading if no single voter reaches a prepare quorum, even if several voters together do', () => {
   const group: Group = new CoreCluster({
     consensus: paxos({ quorums: { prepare: 5, accept: 2 } }),
     members: { voters: ['a', 'b', 'c', 'd', 'e', 'f'] },
@@ -117,7 +117,7 @@ test('a leader stays if only the links of several voters together reach a quorum
   expect(group.leader()).toBe('a')
 })
 
-test('voters that reach too few others to decide leave the election to one that reaches all', () => {
+test('the only voter that is connected to an accept quorum is elected despite the lowest priority', () => {
   const group: Group = new CoreCluster({
     consensus: mixed({ quorums: { prepare: 2, accept: 3 } }, { a: { priority: 0 } }),
     members: { voters: ['a', 'b', 'c', 'd'] },
@@ -130,21 +130,24 @@ test('voters that reach too few others to decide leave the election to one that 
 })
 
 test.each([
-  ['majorities', undefined],
+  ['majority quorums', undefined],
   ['a larger accept quorum', { prepare: 2, accept: 3 }],
-])('with %s, a voter that has lost its disk completes no quorum for a campaign', (_, quorums) => {
-  const group: Group = new CoreCluster({
-    consensus: paxos({ quorums }),
-    members: { voters: ['a', 'b', 'c', 'd'] },
-  })
-  group.campaign('d')
-  live(group, 200)
-  group.replica('a').running.avoidLeading?.(true)
-  group.partition(['a', 'b', 'c'], ['a', 'd'])
-  group.loseDisk('c')
-  group.restart('c')
-  for (let passed = 0; passed < 15_000 && group.leader() !== 'a'; passed += 10) live(group, 10)
-  const call = group.propose('a', Uint8Array.of(1))
-  group.stabilize()
-  expect(group.calls.get(call)).toMatchObject({ state: 'done' })
-})
+])(
+  'with %s, a voter that has lost its disk does not count in a pre-election poll',
+  (_, quorums) => {
+    const group: Group = new CoreCluster({
+      consensus: paxos({ quorums }),
+      members: { voters: ['a', 'b', 'c', 'd'] },
+    })
+    group.campaign('d')
+    live(group, 200)
+    group.replica('a').running.avoidLeading?.(true)
+    group.partition(['a', 'b', 'c'], ['a', 'd'])
+    group.loseDisk('c')
+    group.restart('c')
+    for (let passed = 0; passed < 15_000 && group.leader() !== 'a'; passed += 10) live(group, 10)
+    const call = group.propose('a', Uint8Array.of(1))
+    group.stabilize()
+    expect(group.calls.get(call)).toMatchObject({ state: 'done' })
+  },
+)

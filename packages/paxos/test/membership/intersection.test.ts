@@ -1,4 +1,4 @@
-// Every set that answers a read or promises meets every set that has accepted: with any quorums, with damaged
+// Read quorums and prepare quorums must intersect every accept quorum: with any quorum sizes, with damaged
 // logs, and after a restart with other options.
 import { encodeUtf8, isQuorateError, noTracer } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -10,29 +10,32 @@ import { live } from '../support/group.ts'
 
 const b1 = ballot(1, 'b')
 
-test.each([1, 2, 3, 4])('a read without the leader meets every accept quorum of %i', (accept) => {
-  const voters = ['a', 'b', 'c', 'd', 'e']
-  const consensus = paxos({ quorumReads: true, quorums: { prepare: 6 - accept, accept } })
-  const group = new CoreCluster({
-    consensus,
-    members: { voters },
-    promises: { commitQuorum: () => accept },
-  })
-  group.campaign('a')
-  live(group, 200)
-  group.partition(voters.slice(0, accept), voters.slice(accept))
-  const write = group.propose('a', encodeUtf8('x'))
-  group.stabilize()
-  expect(group.calls.get(write).state).toBe('done')
-  const read = group.read('e')
-  live(group, 400)
-  expect(group.calls.get(read).state).toBe('open')
-  group.heal()
-  live(group, 1_000)
-  expect(group.calls.get(read).state).toBe('done')
-})
+test.each([1, 2, 3, 4])(
+  'a leaderless read sees a write decided by an accept quorum of size %i',
+  (accept) => {
+    const voters = ['a', 'b', 'c', 'd', 'e']
+    const consensus = paxos({ quorumReads: true, quorums: { prepare: 6 - accept, accept } })
+    const group = new CoreCluster({
+      consensus,
+      members: { voters },
+      promises: { commitQuorum: () => accept },
+    })
+    group.campaign('a')
+    live(group, 200)
+    group.partition(voters.slice(0, accept), voters.slice(accept))
+    const write = group.propose('a', encodeUtf8('x'))
+    group.stabilize()
+    expect(group.calls.get(write).state).toBe('done')
+    const read = group.read('e')
+    live(group, 400)
+    expect(group.calls.get(read).state).toBe('open')
+    group.heal()
+    live(group, 1_000)
+    expect(group.calls.get(read).state).toBe('done')
+  },
+)
 
-test('a log that has lost accepted entries counts for no read, here or elsewhere', () => {
+test('a replica that has lost accepted entries does not count towards a leaderless read quorum', () => {
   const recovered = {
     hardState: hardState(b1, b1, 0),
     lastIndex: 2,
@@ -58,15 +61,20 @@ test('a log that has lost accepted entries counts for no read, here or elsewhere
 test.each([
   ['first start', {}],
   ['restart', { hardState: hardState(b1, b1, 0) }],
-])('quorums that do not fit the voters are refused at a %s', (_start, recovered) => {
-  const sizes = [1, 2, 3, 4]
-  for (const quorums of sizes.flatMap((prepare) => sizes.map((accept) => ({ prepare, accept })))) {
-    const { prepare, accept } = quorums
-    const fits = prepare + accept > 3 && Math.max(prepare, accept) <= 3
-    const outcome = outcomeOf({ paxos: { quorums }, recovered })
-    expect([quorums, outcome]).toEqual([quorums, fits ? 'follower' : 'INVALID_OPTIONS'])
-  }
-})
+])(
+  'quorum sizes that are invalid for the number of voters are refused at a %s',
+  (_start, recovered) => {
+    const sizes = [1, 2, 3, 4]
+    for (const quorums of sizes.flatMap((prepare) =>
+      sizes.map((accept) => ({ prepare, accept })),
+    )) {
+      const { prepare, accept } = quorums
+      const fits = prepare + accept > 3 && Math.max(prepare, accept) <= 3
+      const outcome = outcomeOf({ paxos: { quorums }, recovered })
+      expect([quorums, outcome]).toEqual([quorums, fits ? 'follower' : 'INVALID_OPTIONS'])
+    }
+  },
+)
 
 /** The role in which a replica starts, or the code with which it is refused. */
 function outcomeOf(options: BenchOptions): string {

@@ -1,4 +1,4 @@
-// A change of members at one replica: when the stop-sign is proposed, and what the call says about the outcome.
+// Membership changes at a single replica: when the leader proposes the stop-sign, and what the call returns.
 import type { MembershipTarget } from '@quorate/core'
 import { decode, membershipOf } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -46,16 +46,41 @@ function decideSign(r: Recorded): void {
   r.from('b', accepted(r.status.epoch, r.status.lastIndex))
 }
 
-test.each<[MembershipTarget, number | undefined, string | undefined]>([
-  [ab, 1, undefined],
-  [ab, 0, 'CONFLICT'],
-  [ab, 2, 'CONFLICT'],
-  [abc, 2, 'CONFLICT'],
-  [{ voters: [] }, undefined, 'INVALID_MEMBERSHIP'],
-  [{ voters: ['a'], learners: ['a'] }, undefined, 'INVALID_MEMBERSHIP'],
-  [{ ...ab, learners: ['k', 'l'] }, undefined, undefined],
-  [{ ...ab, learners: ['k', 'l', 'm'] }, undefined, 'INVALID_MEMBERSHIP'],
-])('a change to %j from version %s, with at most four members: %s', (target, version, code) => {
+test.each<[string, MembershipTarget, number | undefined, string | undefined]>([
+  ['accepts a membership change that expects the current version', ab, 1, undefined],
+  ['refuses a membership change that expects an earlier version', ab, 0, 'CONFLICT'],
+  ['refuses a membership change that expects a later version', ab, 2, 'CONFLICT'],
+  [
+    'refuses a membership change that expects a wrong version, even if the members stay the same',
+    abc,
+    2,
+    'CONFLICT',
+  ],
+  [
+    'refuses a membership change that leaves no voters',
+    { voters: [] },
+    undefined,
+    'INVALID_MEMBERSHIP',
+  ],
+  [
+    'refuses a membership change that lists a member as both voter and learner',
+    { voters: ['a'], learners: ['a'] },
+    undefined,
+    'INVALID_MEMBERSHIP',
+  ],
+  [
+    'accepts a membership change to exactly membersMax members',
+    { ...ab, learners: ['k', 'l'] },
+    undefined,
+    undefined,
+  ],
+  [
+    'refuses a membership change to more than membersMax members',
+    { ...ab, learners: ['k', 'l', 'm'] },
+    undefined,
+    'INVALID_MEMBERSHIP',
+  ],
+])('a leader %s', (_what, target, version, code) => {
   const r = leader({ limits: { membersMax: 4 } })
   expect(r.outcome(r.change(target, version))?.code).toBe(code)
   expect(sealed(r)).toBe(code === undefined)
@@ -63,10 +88,10 @@ test.each<[MembershipTarget, number | undefined, string | undefined]>([
 
 describe('a new voter', () => {
   test.each([
-    [{}, 1_024],
-    [{ promoteLagEntries: 3 }, 3],
-    [{ promoteLagEntries: 0 }, 0],
-  ])('with %j may lack %i entries, as a learner too', (paxos, lag) => {
+    ['it lags by at most 1,024 entries by default', {}, 1_024],
+    ['it lags by at most 3 entries if promoteLagEntries is 3', { promoteLagEntries: 3 }, 3],
+    ['it has all entries if promoteLagEntries is 0', { promoteLagEntries: 0 }, 0],
+  ])('is added once %s', (_what, paxos, lag) => {
     for (const id of ['d', 'l']) {
       const r = leader({ paxos, members: withLearner })
       for (const count of [1_000, 30]) r.commit(ones(count))
@@ -81,7 +106,7 @@ describe('a new voter', () => {
     }
   })
 
-  test('gets heartbeats and reads, and must know where it may vote; writes go on meanwhile', () => {
+  test('is added only after confirming that it has forgotten no earlier votes', () => {
     const r = leader()
     r.change({ voters: ['a', 'b', 'c', 'd', 'e'], learners: ['l'] })
     expect(r.receivers('heartbeat')).toEqual(['b', 'c', 'd', 'e'])
@@ -97,7 +122,7 @@ describe('a new voter', () => {
     expect(r.status.lastIndex).toBe(2)
   })
 
-  test('that is a learner must be synchronised, and know where it may vote', () => {
+  test('that was a learner is promoted only after catching up and confirming that it forgot no votes', () => {
     for (const last of ['accepted', 'briefed']) {
       const r = leader({ members: withLearner }, ['l'])
       r.change({ voters: ['a', 'b', 'c', 'l'] })
@@ -111,7 +136,7 @@ describe('a new voter', () => {
     }
   })
 
-  test('is not admitted during a transfer of leadership', () => {
+  test('is not added during a leadership transfer', () => {
     const r = leader()
     r.change(abcd)
     r.transfer('b')
@@ -123,9 +148,17 @@ describe('a new voter', () => {
   })
 
   test.each([
-    [0, 6_030],
-    [1, 12_030],
-  ])('that stops at entry %i is given up after %i ms', (decided, at) => {
+    [
+      'makes no progress causes the membership change to fail after ten election timeouts',
+      0,
+      6_030,
+    ],
+    [
+      'stalls after some progress causes the membership change to fail after twenty election timeouts',
+      1,
+      12_030,
+    ],
+  ])('that %s', (_what, decided, at) => {
     const r = leader({ paxos: { electionTimeoutMs: 600, promoteLagEntries: 0 } })
     r.commit([1, 1], ['b', 'c'])
     r.until(30)
@@ -138,10 +171,10 @@ describe('a new voter', () => {
 })
 
 test.each([
-  [undefined, true],
-  [{ prepare: 4, accept: 2 }, false],
-  [{ prepare: 2, accept: 4 }, false],
-])('with quorums of %j three of five voters are enough for a change: %s', (quorums, enough) => {
+  ['once three of five voters respond under default quorums', undefined, true],
+  ['only once four voters respond if the prepare quorum is four', { prepare: 4, accept: 2 }, false],
+  ['only once four voters respond if the accept quorum is four', { prepare: 2, accept: 4 }, false],
+])('a leader proposes a stop-sign %s', (_what, quorums, enough) => {
   const r = leader({ members: five, paxos: { quorums } })
   r.now += 1_000
   for (const id of ['b', 'c']) r.confirm(id)
@@ -151,8 +184,8 @@ test.each([
   expect(sealed(r)).toBe(true)
 })
 
-describe('the call', () => {
-  test('for the present members ends with a later round, and writes nothing', () => {
+describe('a changeMembership call', () => {
+  test('that requests the current members completes without writing an entry', () => {
     const r = leader()
     r.tick()
     const call = r.change({ voters: ['c', 'b', 'a'] })
@@ -164,10 +197,10 @@ describe('the call', () => {
   })
 
   test.each([
-    ['confirms the members', 'UNAVAILABLE', abc],
-    ['waits for a new voter', 'UNAVAILABLE', abcd],
-    ['has proposed the stop-sign', 'OUTCOME_UNKNOWN', ab],
-  ])('at a leader that is deposed while it %s ends with %s', (_what, code, target) => {
+    ['confirming an unchanged membership', 'UNAVAILABLE', abc],
+    ['waiting for a new voter', 'UNAVAILABLE', abcd],
+    ['waiting for the stop-sign to be decided', 'OUTCOME_UNKNOWN', ab],
+  ])('whose leader is deposed while %s fails with %s', (_what, code, target) => {
     const r = leader()
     const call = r.change(target)
     r.from('c', bare('nack', c2))
@@ -179,7 +212,7 @@ describe('the call', () => {
     expect(r.outcome(r.change(abcd))?.code).toBe(target === ab ? 'CONFLICT' : undefined)
   })
 
-  test('is not given up once the stop-sign is proposed, however long that takes', () => {
+  test('never times out once the stop-sign is proposed', () => {
     const r = leader()
     const call = r.change(abcd)
     r.confirm('d')
@@ -187,7 +220,10 @@ describe('the call', () => {
     expect([r.outcome(call), r.status.lastIndex]).toEqual([undefined, 1])
   })
 
-  test.each(['a', 'b'])('ends once the next configuration has the leader %s', (id) => {
+  test.each([
+    ['the former leader', 'a'],
+    ['another voter', 'b'],
+  ])('completes once %s leads the next configuration', (_what, id) => {
     const r = leader()
     const call = r.change(ab)
     expect(r.status).toMatchObject({ role: 'leader', membership: { version: 1 } })
@@ -202,7 +238,7 @@ describe('the call', () => {
     expect(r.outcome(call)).toMatchObject({ done: true, membership: membershipOf(ab, 2) })
   })
 
-  test('of a leader that removes itself ends when a successor reports a leader', () => {
+  test('that removes the leader completes once a remaining voter reports a new leader', () => {
     const r = leader()
     const call = r.change({ voters: ['b', 'c'] })
     decideSign(r)
@@ -220,7 +256,7 @@ describe('the call', () => {
 describe('a stop-sign', () => {
   const sign = stopSign(1, b1, ab, 2)
 
-  test('of an earlier leader is decided by the next, which takes no calls and is no leader to callers', () => {
+  test('adopted by a new leader blocks proposals and membership changes until it is decided', () => {
     const r = follower()
     r.from('b', accept(b1, [0, 0], [sign]))
     expect(r.status.membership.version).toBe(1)
@@ -234,7 +270,7 @@ describe('a stop-sign', () => {
     expect(r.status.membership).toEqual(membershipOf(ab, 2))
   })
 
-  test('that a later ballot replaces changes nothing', () => {
+  test('does not change the membership if an entry of a later ballot replaces it', () => {
     const r = follower()
     r.from('b', accept(b1, [0, 0], [sign]))
     r.from('c', pulled(c2, 0, 1, entriesOf(1, c2)))
@@ -242,9 +278,9 @@ describe('a stop-sign', () => {
   })
 
   test.each([
-    ['c', 'candidate'],
-    ['x', 'follower'],
-  ])('ends the lease, and lets %s make a voter a %s', (from, role) => {
+    ['lets a replica campaign at once at the request of a member', 'c', 'candidate'],
+    ['does not let a replica campaign at the request of a non-member', 'x', 'follower'],
+  ])('that is decided %s', (_what, from, role) => {
     const r = follower()
     r.from('b', beat())
     const { persist } = r.from('b', accept(b1, [0, 0], [sign], { decided: 1 }))
@@ -256,7 +292,7 @@ describe('a stop-sign', () => {
     expect(r.status.role).toBe(role)
   })
 
-  test('makes a replica answer messages of the earlier configuration with its own', () => {
+  test('that is decided makes a replica answer outdated messages with the new configuration number', () => {
     const r = follower()
     r.from('b', pulled(b1, 0, 1, [sign], 2))
     const late: PaxosMessage = accept(c2, [1, b1], entriesOf(2, c2))
@@ -266,7 +302,7 @@ describe('a stop-sign', () => {
   })
 })
 
-test('the configuration is renewed for an empty voter once it is briefed and near, never for a learner', () => {
+test('a voter that has lost its disk regains its vote through a stop-sign once it has nearly caught up', () => {
   const r = leader({ members: withLearner, paxos: { promoteLagEntries: 1 } })
   r.commit([1, 1, 1])
   r.confirm('l', { blank: true })
@@ -278,7 +314,7 @@ test('the configuration is renewed for an empty voter once it is briefed and nea
   expect(r.status.membership).toEqual(membershipOf(withLearner, 2))
 })
 
-test('a renewal follows a transfer to a preferred voter that keeps failing', () => {
+test('a leader still appends the stop-sign that readmits a voter after a disk loss, even if leadership transfers keep failing', () => {
   const r = leader()
   r.answering.set('b', { priority: 2 })
   r.until(500)
@@ -288,7 +324,7 @@ test('a renewal follows a transfer to a preferred voter that keeps failing', () 
   expect(sealed(r)).toBe(true)
 })
 
-test('a renewal waits for a change that a caller has begun', () => {
+test('a voter that has lost its disk does not regain its vote during another membership change', () => {
   const r = leader()
   const call = r.change(abcd)
   r.confirm('c', { blank: true })
@@ -297,7 +333,7 @@ test('a renewal waits for a change that a caller has begun', () => {
   expect(r.outcome(call)).toMatchObject({ code: 'UNAVAILABLE' })
 })
 
-test('a removed voter that starts again announces the next configuration until that has a leader', () => {
+test('a removed voter that restarts keeps announcing the next configuration until a leader is elected', () => {
   const sign = stopSign(1, b1, { voters: ['b', 'c'] }, 2)
   const epochs = [
     { from: 0, epoch: 0 },
@@ -311,7 +347,7 @@ test('a removed voter that starts again announces the next configuration until t
   expect(r.sent('ask', 'c')).toMatchObject([100, 200].map((at) => ({ at, config: 2 })))
 })
 
-test('a leader that learns of a later configuration from a donor stops leading', () => {
+test('a leader steps down when fetched entries show that a later configuration has begun', () => {
   const r = leader()
   r.from('b', pulled(a1, 0, 1, entriesOf(1, a1)))
   expect(r.status).toMatchObject({ role: 'leader', lastIndex: 0 })
@@ -319,7 +355,7 @@ test('a leader that learns of a later configuration from a donor stops leading',
   expect(r.status).toMatchObject({ role: 'follower', commitIndex: 1 })
 })
 
-test('a replica that is no member yet fetches what a heartbeat announces, and promises nothing', () => {
+test('a replica that is not yet a member fetches decided entries but makes no promise', () => {
   const r = new Recorded({ members: { voters: ['b', 'c'] } })
   r.from('b', beat({ ballot: a1, decided: 2 }))
   expect(r.sent()).toMatchObject([
@@ -328,7 +364,7 @@ test('a replica that is no member yet fetches what a heartbeat announces, and pr
   ])
 })
 
-test('no entry follows a stop-sign, not even one for a state transfer', () => {
+test('a leader appends no entry after a stop-sign, even if a peer requests a newer snapshot', () => {
   const r = leader()
   r.change(ab)
   r.from('c', { type: 'refill', config: 1, ballot: a1, index: 1 })

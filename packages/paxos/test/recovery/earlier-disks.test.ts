@@ -1,4 +1,4 @@
-// Messages from and to a voter that arrive after it has lost its disk: they are about a state that it no longer has.
+// Messages from and to a voter that were sent before it lost its disk, and arrive afterwards.
 import { ByteWriter } from '@quorate/core'
 import type { ExplorableCore } from '@quorate/sim'
 import { CoreCluster } from '@quorate/sim'
@@ -10,7 +10,7 @@ import type { Group } from '../support/group.ts'
 import { live, loseAll, pass, statusOf } from '../support/group.ts'
 import { leader } from '../support/recorded.ts'
 
-test('a late answer to a heartbeat readmits no voter that has lost its disk since', () => {
+test('a late heartbeat reply from before a disk loss does not stop the voter from recovering', () => {
   const group: Group = new CoreCluster({
     consensus: paxos({ quorums: { prepare: 3, accept: 2 } }),
     members: { voters: ['a', 'b', 'c'] },
@@ -34,7 +34,7 @@ test('a late answer to a heartbeat readmits no voter that has lost its disk sinc
   expect(statusOf(group, 'c').membership.version).toBe(2)
 })
 
-test('a voter that answers a later round with its state again is readmitted', () => {
+test('a voter that reports a lost disk regains its vote only after answering a later heartbeat', () => {
   const r = leader()
   r.confirm('c', { blank: true, briefed: false })
   r.confirm('c')
@@ -43,7 +43,7 @@ test('a voter that answers a later round with its state again is readmitted', ()
   expect(r.status.lastIndex).toBe(1)
 })
 
-test('an explorer tells apart the rounds in which a leader learns of a lost disk', () => {
+test('the model checker distinguishes a lost disk reported before a heartbeat from a loss reported afterwards', () => {
   const fingerprint = (order: readonly ('report' | 'round')[]): Uint8Array => {
     const members = { voters: ['a', 'b', 'c'] }
     const group: Group = new CoreCluster({ consensus: explorablePaxos(), members })
@@ -61,7 +61,7 @@ test('an explorer tells apart the rounds in which a leader learns of a lost disk
   expect(fingerprint(['report', 'round'])).not.toEqual(fingerprint(['round', 'report']))
 })
 
-test('an empty replica learns no entries without the members before them', () => {
+test('a replica recovers from a lost disk even if its first entries arrive without the membership', () => {
   const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
   group.campaign('a')
   live(group, 200)
@@ -86,23 +86,23 @@ test('an empty replica learns no entries without the members before them', () =>
   expect(statusOf(group, 'c').membership.version).toBe(2)
 })
 
-test.each(['jk', 'ajk'])(
-  'a joiner that loses its disk after its briefing is readmitted among %s',
-  (voters) => {
-    const group: Group = new CoreCluster({
-      consensus: paxos(),
-      members: { voters: ['a', 'b', 'c'] },
-    })
-    group.campaign('a')
-    live(group, 200)
-    for (const id of ['j', 'k']) group.join(id)
-    group.changeMembership('a', { voters: voters.split('') })
-    live(group, 500, ['a', 'b', 'c', 'j'])
-    group.loseDisk('j')
-    loseAll(group)
-    live(group, 300, ['a', 'b', 'c', 'k'])
-    expect(statusOf(group, 'a').membership.version).toBe(2)
-    group.recover(10_000)
-    expect(statusOf(group, 'j').membership.version).toBe(3)
-  },
-)
+test.each([
+  ['all old voters are replaced', 'jk'],
+  ['the old leader remains a voter', 'ajk'],
+])('a voter that loses its disk while joining regains its vote if %s', (_what, voters) => {
+  const group: Group = new CoreCluster({
+    consensus: paxos(),
+    members: { voters: ['a', 'b', 'c'] },
+  })
+  group.campaign('a')
+  live(group, 200)
+  for (const id of ['j', 'k']) group.join(id)
+  group.changeMembership('a', { voters: voters.split('') })
+  live(group, 500, ['a', 'b', 'c', 'j'])
+  group.loseDisk('j')
+  loseAll(group)
+  live(group, 300, ['a', 'b', 'c', 'k'])
+  expect(statusOf(group, 'a').membership.version).toBe(2)
+  group.recover(10_000)
+  expect(statusOf(group, 'j').membership.version).toBe(3)
+})

@@ -25,9 +25,12 @@ function find(group: Group, from: NodeId, type: PaxosMessage['type']): PaxosMess
   return flight.message
 }
 
-test.each(['pull', 'prepare'] as const)(
-  'a donor that has lost its disk answers a %s with no entries to adopt',
-  (request) => {
+test.each([
+  ['a fetch request', 'pull'],
+  ['a repeated prepare', 'prepare'],
+] as const)(
+  'an acceptor that lost its disk after promising sends no stale entries in response to %s',
+  (_what, request) => {
     const group: Group = new CoreCluster({
       consensus: paxos(),
       members: { voters: ['a', 'b', 'c', 'd', 'e'] },

@@ -1,5 +1,5 @@
-// A change of members that needs a replica which returns with an empty disk: the stop-sign waits until a leader has
-// briefed it, since the next configuration could otherwise elect none that does.
+// Membership changes that need a voter that returns with an empty disk. The stop-sign waits until the leader has told
+// that voter from which configuration it may vote, since the next configuration could otherwise elect no leader.
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../../src/index.ts'
@@ -8,7 +8,7 @@ import { accepted, promise } from '../edges/edge-bench.ts'
 import type { Group } from '../support/group.ts'
 import { live } from '../support/group.ts'
 
-test('a change that waits for a voter survives its return with an empty disk', () => {
+test('a membership change blocked by a crashed voter completes when the voter returns with an empty disk', () => {
   const group: Group = new CoreCluster({
     consensus: paxos(),
     members: { voters: ['a', 'b', 'c', 'd', 'e'] },
@@ -29,22 +29,25 @@ test('a change that waits for a voter survives its return with an empty disk', (
 test.each([
   ['a promise', promise(a1, { blank: true })],
   ['an acceptance', { ...accepted(a1, 0), blank: true }],
-])('%s of an empty voter does not renew its earlier briefing', (_, answer) => {
-  // The second time, the leader knows it as a voter that has lost its disk before.
-  for (const again of [false, true]) {
-    const r = leader({ paxos: { promoteLagEntries: 0 } })
-    r.commit([1])
-    r.confirm('c', { blank: again, decided: 0 })
-    if (again) r.now += 1_000
-    r.from('c', answer)
-    r.change({ voters: ['c'] })
-    expect(r.status.lastIndex).toBe(1)
-    r.confirm('c', { blank: true })
-    expect(r.status.lastIndex).toBe(2)
-  }
-})
+])(
+  '%s from a voter with an empty disk delays a membership change until the voter catches up',
+  (_, answer) => {
+    // The second time, the leader knows it as a voter that has lost its disk before.
+    for (const again of [false, true]) {
+      const r = leader({ paxos: { promoteLagEntries: 0 } })
+      r.commit([1])
+      r.confirm('c', { blank: again, decided: 0 })
+      if (again) r.now += 1_000
+      r.from('c', answer)
+      r.change({ voters: ['c'] })
+      expect(r.status.lastIndex).toBe(1)
+      r.confirm('c', { blank: true })
+      expect(r.status.lastIndex).toBe(2)
+    }
+  },
+)
 
-test('a change does not count a voter by its promise from before a long adoption', () => {
+test('a membership change does not count a voter as reachable because of an old promise', () => {
   const group: Group = new CoreCluster({
     consensus: paxos(),
     members: { voters: ['a', 'b', 'c', 'd', 'e'] },

@@ -30,9 +30,9 @@ function liveFetching(group: Group, ms: number): void {
 
 test.each([
   ['the leader', 'lease'],
-  ['its own freshness', { maxStalenessMs: 60_000 }],
+  ['for bounded staleness', { maxStalenessMs: 60_000 }],
   ['a quorum', 'quorum'],
-] as const)('a read that asks %s ends after a state transfer has failed', (_, mode) => {
+] as const)('a read that asks %s completes after a state transfer has failed', (_, mode) => {
   const group = idle({ quorumReads: true, readTimeoutMs: 30_000 })
   const refill = group.refill('c')
   for (const flight of group.matching({ from: 'c' })) group.drop(flight)
@@ -50,9 +50,13 @@ test.each([
   })
 })
 
-test.each(['quorum', 'lease', { maxStalenessMs: 60_000 }] as const)(
-  'a read of %j at the start of a state transfer waits for no repetition',
-  (mode) => {
+test.each([
+  ['quorum', 'quorum'],
+  ['lease', 'lease'],
+  ['bounded staleness', { maxStalenessMs: 60_000 }],
+] as const)(
+  'a read in mode "%s" completes even if a state transfer starts at the same time',
+  (_what, mode) => {
     const group = idle({ readTimeoutMs: 250 })
     group.refill('c')
     const read = group.read('c', mode)
@@ -68,7 +72,7 @@ test.each(['quorum', 'lease', { maxStalenessMs: 60_000 }] as const)(
   },
 )
 
-test('a long fetch that fails while the group hibernates is repeated', () => {
+test('a long snapshot fetch is retried if it fails while the group hibernates', () => {
   const group = idle()
   const refill = group.refill('c')
   liveFetching(group, 25_000)
@@ -78,7 +82,7 @@ test('a long fetch that fails while the group hibernates is repeated', () => {
   expect(group.calls.get(refill).state).toBe('done')
 })
 
-test('a long fetch that ends while the group hibernates deposes no leader', () => {
+test('a long snapshot fetch that ends while the group hibernates does not depose the leader', () => {
   const group = idle()
   const { epoch } = statusOf(group, 'a')
   const refill = group.refill('c')
@@ -88,7 +92,7 @@ test('a long fetch that ends while the group hibernates deposes no leader', () =
   expect(statusOf(group, 'a')).toMatchObject({ role: 'leader', epoch })
 })
 
-test('a long fetch that fails during an election is repeated', () => {
+test('a long snapshot fetch is retried if it fails during an election', () => {
   const group = idle({ hibernateAfterMs: 0 })
   const refill = group.refill('c')
   liveFetching(group, 25_000)
@@ -102,7 +106,7 @@ test('a long fetch that fails during an election is repeated', () => {
   expect(group.calls.get(refill).state).toBe('done')
 })
 
-test('a voter that learns late of a stop-sign accepts in the next membership during its fetch', () => {
+test('a voter that learns of a stop-sign during a snapshot fetch still accepts new entries', () => {
   const group = idle()
   const refill = group.refill('c')
   liveFetching(group, 1_000)
@@ -121,7 +125,7 @@ test('a voter that learns late of a stop-sign accepts in the next membership dur
   expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
 })
 
-test('a voter that lacks entries of its snapshot accepts in the next membership during its fetch', () => {
+test('a voter that lacks entries covered by a pending snapshot still helps complete a membership change', () => {
   const group = idle()
   group.partition(['a', 'b'], ['c'])
   group.propose('a', Uint8Array.of(2))
@@ -141,7 +145,7 @@ test('a voter that lacks entries of its snapshot accepts in the next membership 
   expect(group.calls.get(refill).state).toBe('done')
 })
 
-test('a voter that has the entries of an offered snapshot accepts during its fetch', () => {
+test('a voter that has the entries of an offered snapshot accepts new entries during the fetch', () => {
   const group = idle()
   group.cut('c', 'a')
   const refill = group.refill('c')

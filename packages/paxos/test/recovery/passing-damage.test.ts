@@ -1,11 +1,11 @@
-// A damaged log that can be read again at the next start, after its replica has stored a shorter decided index.
+// A damaged log that becomes readable again at the next start, after its replica has stored a lower decided index.
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../../src/index.ts'
 import type { Group } from '../support/group.ts'
 import { live, loseAll, pass, statusOf } from '../support/group.ts'
 
-test('a log that is readable again after a state transfer keeps its decided stop-sign', () => {
+test('a replica keeps a decided stop-sign when its damaged log becomes readable again', () => {
   const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
   const write = (): void => {
     group.propose('a', Uint8Array.of(1))

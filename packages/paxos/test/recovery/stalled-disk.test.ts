@@ -1,4 +1,4 @@
-// A leader whose disk answers nothing, while the others need something from that disk to decide.
+// A leader whose disk stalls while the other voters need entries or a snapshot from that disk.
 import type { NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -47,13 +47,13 @@ function expectWrite(group: Group): void {
   expect(group.calls.get(call).state).toBe('done')
 }
 
-test('a leader is replaced if a voter waits for entries from its stalled disk', () => {
+test('a leader with a stalled disk is replaced if a follower needs entries from that disk', () => {
   const group = started()
   writeWithout(group, 'c')
   expectWrite(group)
 })
 
-test('a leader is replaced if a voter waits for a snapshot from its stalled disk', () => {
+test('a leader with a stalled disk is replaced if a follower needs a snapshot', () => {
   const group = started()
   writeWithout(group, 'c')
   group.snapshot('a')
@@ -76,11 +76,11 @@ function withMissedStopSign(): Group {
   return group
 }
 
-test('a leader is replaced if a voter waits for a stop-sign from its stalled disk', () => {
+test('a leader with a stalled disk is replaced if a follower has missed a stop-sign', () => {
   expectWrite(withMissedStopSign())
 })
 
-test('a leader with a stalled disk stays if the voter that requested entries is down', () => {
+test('a leader with a stalled disk keeps leading if its only lagging follower has crashed', () => {
   const group = withMissedStopSign()
   stall(group, 2_000)
   group.crash('c')
@@ -96,13 +96,13 @@ function leaveBothBehind(group: Group): void {
   loseAll(group)
 }
 
-test('a leader steps down if every successor waits for entries from its stalled disk', () => {
+test('a leader with a stalled disk is replaced if both followers need entries from that disk', () => {
   const group = started()
   leaveBothBehind(group)
   expectWrite(group)
 })
 
-test('a leader with a stalled disk stays if no other can be elected without it', () => {
+test('a leader with a stalled disk keeps leading if the other voters form no prepare quorum', () => {
   const group = started({ quorums: { prepare: 3, accept: 2 } })
   leaveBothBehind(group)
   stall(group, 15_000)
@@ -127,12 +127,12 @@ function leadersWithUnread(group: Group, unread: readonly NodeId[]): NodeId[] {
   return leaders
 }
 
-test('a leader that cannot read what it has to apply chooses a successor that can', () => {
+test('a leader whose disk reads stall transfers leadership to a voter with a working disk', () => {
   const group = started({}, ['a', 'b', 'c', 'd', 'e'])
   expect(leadersWithUnread(group, ['a', 'b'])).toEqual(['a', 'c'])
 })
 
-test('leadership does not return by priority to a voter that cannot read what it has to apply', () => {
+test('the voter with the highest priority regains leadership only after its disk reads stop stalling', () => {
   const group: Group = new CoreCluster({
     consensus: {
       ...paxos(),
@@ -149,7 +149,7 @@ test('leadership does not return by priority to a voter that cannot read what it
   expect(group.leader()).toBe('a')
 })
 
-test('a voter that cannot read its log for one candidate does not hold up the next', () => {
+test('an election succeeds even if the acceptor with the longest log cannot read its disk', () => {
   const group = started({}, ['a', 'b', 'c', 'd', 'e'])
   group.delay('b', { reads: true })
   for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
@@ -165,7 +165,7 @@ test('a voter that cannot read its log for one candidate does not hold up the ne
   expect(['c', 'd', 'e']).toContain(group.leader())
 })
 
-test('a leader that still writes is replaced if one voter waits for a read and one for a snapshot', () => {
+test('a leader with stalled disk reads is replaced if its followers need entries and a snapshot', () => {
   const group = started()
   writeWithout(group, 'c')
   group.snapshot('a')
@@ -179,7 +179,7 @@ test('a leader that still writes is replaced if one voter waits for a read and o
   expect(['b', 'c']).toContain(group.leader())
 })
 
-test('a leader that cannot read what it has to apply steps down if its successor waits for a read too', () => {
+test('a leader whose disk reads stall is replaced even if the preferred successor lags behind', () => {
   const group: Group = new CoreCluster({
     consensus: {
       ...paxos(),
@@ -194,13 +194,13 @@ test('a leader that cannot read what it has to apply steps down if its successor
   expect(leadersWithUnread(group, ['a'])).toEqual(['a', 'c'])
 })
 
-test('a leader that cannot apply steps down beside a voter of priority 0 and one that missed a stop-sign', () => {
+test('a leader with stalled disk reads is replaced even if each follower is draining or lagging', () => {
   const group = withMissedStopSign()
   group.replica('b').running.avoidLeading?.(true)
   expect(leadersWithUnread(group, ['a']).at(-1)).toMatch(/[bc]/)
 })
 
-test('a leader that has stepped down for its disk promises no candidate', () => {
+test('a leader that stepped down because its disk stalled makes no promise to a candidate', () => {
   const group = started()
   const epochs = new Set([group.replica('a').running.status().epoch])
   leaveBothBehind(group)

@@ -1,4 +1,5 @@
-// The replica of a hibernating group's leader fails on a running host: no connection closes, and only a call shows the loss.
+// The leader of a hibernating group fails while its host keeps running. No connection closes, so only a call
+// reveals the failure.
 import type { NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -23,7 +24,7 @@ function idle(options: PaxosOptions = {}): Group {
   return group
 }
 
-test('a read at a follower that crosses the last heartbeat is answered', () => {
+test('a follower read is answered if the leader crashes just as the group starts to hibernate', () => {
   const group = idle()
   group.crash('a')
   const read = group.read('b')
@@ -31,7 +32,7 @@ test('a read at a follower that crosses the last heartbeat is answered', () => {
   expect(group.calls.get(read).state).toBe('done')
 })
 
-test('a read that asks a quorum and crosses the last heartbeat is answered', () => {
+test('a quorum read is answered if the leader crashes just as the group starts to hibernate', () => {
   const group = idle({ quorumReads: true })
   // Only `c` gets this entry. It cannot lead during a state transfer, and the read waits for the entry.
   group.propose('a', Uint8Array.of(1))
@@ -44,7 +45,7 @@ test('a read that asks a quorum and crosses the last heartbeat is answered', () 
   expect(group.calls.get(read).state).toBe('done')
 })
 
-test('a read at a learner wakes the voters', () => {
+test('a read at a learner wakes the voters of a hibernating group whose leader has crashed', () => {
   const group = idle()
   live(group, 1_000)
   group.crash('a')

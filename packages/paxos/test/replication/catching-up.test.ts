@@ -1,5 +1,5 @@
-// What one replica gives to others and fetches from them: decided entries, snapshots, and a state that
-// replaces its own.
+// How a lagging replica catches up: fetching decided entries and snapshots from a peer (the donor), and state
+// transfers that replace its state machine.
 import type { DurableState, NodeId, SnapshotMeta } from '@quorate/core'
 import { decode, membershipOf } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -52,17 +52,25 @@ function donor(limits = {}): Recorded {
   return r
 }
 
-describe('a donor', () => {
-  test.each<[Partial<Pull>, number[]]>([
-    [{ first: 3 }, [3]],
-    [{ first: 3, last: 4 }, [3]],
-    [{ first: 3, ballot: b1 }, [3, 4]],
-    [{ first: 3, ballot: c2 }, [3]],
-    [{ first: 3, ballot: b1, config: 2 }, [3]],
-    [{ first: 1, last: 1 }, [1]],
-    [{ first: 1 }, [1, 2]],
-    [{ first: 4 }, []],
-  ])('answers %j with the entries %j, in one message', (request, indexes) => {
+describe('a replica that serves a lagging peer', () => {
+  test.each<[string, Partial<Pull>, number[]]>([
+    ['only decided entries if the request has no last index', { first: 3 }, [3]],
+    ['only decided entries even if an undecided entry is requested', { first: 3, last: 4 }, [3]],
+    [
+      'undecided entries too if the request carries the promised ballot',
+      { first: 3, ballot: b1 },
+      [3, 4],
+    ],
+    ['only decided entries if the request carries another ballot', { first: 3, ballot: c2 }, [3]],
+    [
+      'only decided entries if the request belongs to another configuration',
+      { first: 3, ballot: b1, config: 2 },
+      [3],
+    ],
+    ['no entries beyond the last requested index', { first: 1, last: 1 }, [1]],
+    ['only as many entries as fit into one message', { first: 1 }, [1, 2]],
+    ['an empty response if the first requested entry is undecided', { first: 4 }, []],
+  ])('sends %s', (_what, request, indexes) => {
     const r = donor({ messageBytesMax: 12 })
     r.from('c', pull(request))
     const entries = indexes.map((index) => ({ index }))
@@ -72,7 +80,7 @@ describe('a donor', () => {
     expect(r.sent()).toMatchObject([{ ...given, prev: (request.first ?? 0) - 1 }])
   })
 
-  test('reads old entries for at most 64 requests at a time', () => {
+  test('reads entries from disk for at most 64 requests at a time', () => {
     const r = donor({ logWindowBytesMax: 1, messageBytesMax: 12 })
     const reads = Array.from({ length: 65 }, () => r.from('c', pull()).readEntries).flat()
     expect(reads).toHaveLength(64)
@@ -82,7 +90,7 @@ describe('a donor', () => {
     expect(r.from('c', pull({ last: 2 })).readEntries).toMatchObject([{ first: 1, last: 2 }])
   })
 
-  test('offers its snapshot for compacted entries, unless its own state is to be replaced', () => {
+  test('offers its snapshot if the requested entries are compacted', () => {
     const r = donor()
     compact(r, 3, 2)
     for (const message of [pull({ first: 3 }), pull({ first: 2 }), refill(2), refill(3)]) {
@@ -95,7 +103,7 @@ describe('a donor', () => {
     expect(r.sent()).toEqual([])
   })
 
-  test('that leads names the members that have the snapshot, and repeats its offer', () => {
+  test('in its role as the leader repeats its snapshot offer until the peer has caught up', () => {
     const r = leader({ members: five }, ['e'])
     r.commit([1, 1], ['b', 'c'])
     compact(r, 2)
@@ -112,7 +120,7 @@ describe('a donor', () => {
     expect(r.streamed('e')).toEqual([[3]])
   })
 
-  test('that leads has a snapshot taken for a state transfer, after another entry if need be', () => {
+  test('in its role as the leader takes a snapshot when the peer requests a state transfer', () => {
     const r = leader()
     r.commit([1, 1])
     expect(r.from('c', refill(1))).toMatchObject({ takeSnapshot: true, persist: undefined })
@@ -126,11 +134,11 @@ describe('a donor', () => {
   })
 })
 
-describe('a replica that lacks decided entries', () => {
+describe('a lagging replica', () => {
   const pulls = (r: Recorded): string[] =>
     r.sent('pull').map(({ to, first, last }) => `${to} ${first}-${last}`)
 
-  test('fetches them from up to four members at once, and applies them in order', () => {
+  test('fetches decided entries from up to four members at once', () => {
     const r = new Recorded({ members: five })
     r.from('c', answerOf(0, { decided: 11 }))
     r.from('c', pulled(b1, 0, 11, entriesOf(1, b1, b1)))
@@ -142,7 +150,7 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual(['c 11-11'])
   })
 
-  test('turns from a donor that has nothing to another, and stops at the last decided entry', () => {
+  test('fetches from another peer if the first peer lacks the entries', () => {
     const r = new Recorded({ members: five })
     r.from('c', answerOf(0, { decided: 5 }))
     r.from('c', pulled(b1, 0, 5, entriesOf(1, b1, b1)))
@@ -155,7 +163,7 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual(['c 1-0', 'c 3-4', 'b 5-5', 'd 3-4', 'e 5-5'])
   })
 
-  test('takes nothing from a donor of an earlier configuration, nor members once it has some', () => {
+  test('ignores entries, snapshots and memberships from a peer in an earlier configuration', () => {
     const r = follower()
     r.from('c', pulled(b1, 0, 1, entriesOf(1, b1), 0))
     r.from('c', pulled(b1, 0, 1, entriesOf(1, c2)))
@@ -164,7 +172,7 @@ describe('a replica that lacks decided entries', () => {
     expect(r.status).toMatchObject({ lastIndex: 0, membership: membershipOf(abc) })
   })
 
-  test('that starts empty stores that at once, and asks the next sender where a snapshot fails', () => {
+  test('that has an empty disk and fails to fetch a snapshot asks the next sender of any message for entries', () => {
     const r = new Recorded({ joins: true })
     expect([r.core.wakeAt, r.tick().persist?.hardState]).toEqual([0, expect.any(Uint8Array)])
     const snapshot = snapshotAt(5, b1)
@@ -182,7 +190,7 @@ describe('a replica that lacks decided entries', () => {
     expect(r.receivers('wake')).toEqual(['c'])
   })
 
-  test('that is empty asks a failed donor again if no other sends for five heartbeat intervals', () => {
+  test('with an empty disk retries the same peer after a failed snapshot fetch if no other peer appears', () => {
     const r = new Recorded({ joins: true })
     const snapshot = snapshotAt(5, b1)
     r.step({ type: 'peerReachable', peer: 'c' })
@@ -196,7 +204,7 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual(['c 1-0'])
   })
 
-  test('that is a voter does not put off its campaign because a snapshot fails', () => {
+  test('does not postpone its campaign when a snapshot fetch fails', () => {
     const r = new Recorded()
     const snapshot = snapshotAt(5, b1)
     r.from('c', offer(snapshot))
@@ -207,9 +215,9 @@ describe('a replica that lacks decided entries', () => {
   })
 
   test.each([
-    ['empty', () => new Recorded({ joins: true })],
-    ['behind', () => new Recorded()],
-  ])('that is %s prefers the snapshot of the leader to that of its follower', (_, start) => {
+    ['an empty disk', () => new Recorded({ joins: true })],
+    ['a known membership', () => new Recorded()],
+  ])('with %s prefers the snapshot of the leader to the snapshot of a follower', (_, start) => {
     const r = start()
     const fetched = (from: NodeId, index: number): SnapshotMeta | undefined =>
       r.from(from, offer(snapshotAt(index, b1))).fetchSnapshot?.snapshot
@@ -221,7 +229,7 @@ describe('a replica that lacks decided entries', () => {
     expect([fetched('b', 8), fetched('c', 8)]).toEqual([undefined, undefined])
   })
 
-  test('that is empty asks the leader while it fetches from its follower, and no other', () => {
+  test('with an empty disk requests entries only from the leader during a snapshot fetch', () => {
     const r = new Recorded({ joins: true })
     r.from('c', offer(snapshotAt(5, b1)))
     r.from('c', answerOf(0))
@@ -231,7 +239,7 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual(['b 1-0'])
   })
 
-  test('asks another member where a donor is silent for three heartbeat intervals', () => {
+  test('asks another member if a peer does not respond for three heartbeat intervals', () => {
     const r = new Recorded()
     r.now = 100
     r.from('c', answerOf(0, { decided: 0 }))
@@ -243,7 +251,7 @@ describe('a replica that lacks decided entries', () => {
     ])
   })
 
-  test('leaves them to its leader while it has one, and to a snapshot that it fetches', () => {
+  test('requests no entries from peers while it has a leader or is fetching a snapshot', () => {
     const r = follower()
     r.from('c', answerOf(0, { decided: 9 }))
     r.from('b', offer(snapshotAt(5, b1)))
@@ -252,7 +260,7 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual([])
   })
 
-  test('learns no entry that its donor has only accepted, and keeps those that match', () => {
+  test('takes only decided entries from a peer', () => {
     const r = follower({}, 3)
     r.from('c', pulled(b1, 0, 1, entriesOf(1, b1, b1)))
     expect(r.status).toMatchObject({ commitIndex: 1, lastIndex: 3 })
@@ -260,7 +268,7 @@ describe('a replica that lacks decided entries', () => {
     expect(r.status).toMatchObject({ commitIndex: 2, lastIndex: 2 })
   })
 
-  test('without members asks the first peer that it reaches, and stores those that it gets', () => {
+  test('that knows no members learns the membership from the first reachable peer', () => {
     const r = new Recorded({ joins: true, paxos: { quorumReads: true } })
     r.read()
     r.step({ type: 'peerReachable', peer: 'c' })
@@ -277,7 +285,7 @@ describe('a replica that lacks decided entries', () => {
 })
 
 describe('a snapshot', () => {
-  test('of the driver is recorded if it is applied and not older, and compacts as far as is asked', () => {
+  test('taken locally is recorded only if its index is applied and no newer snapshot exists', () => {
     const r = donor()
     expect(compact(r, 4)).toBeUndefined()
     expect(compact(r, 1, 0)).toMatchObject({ snapshot: { index: 1 }, compactTo: undefined })
@@ -290,30 +298,33 @@ describe('a snapshot', () => {
   })
 
   test.each([
-    ['continues', snapshotAt(3, b1), undefined, 4],
+    ['extends beyond', snapshotAt(3, b1), undefined, 4],
     ['contradicts', snapshotAt(3, c2), 2, 3],
     ['ends before', snapshotAt(9, c2), 2, 9],
-  ])('that the log %s is installed in one write', (_what, snapshot, truncateFrom, lastIndex) => {
-    const r = follower({}, 4, 1)
-    const { fetchSnapshot } = r.from('c', offer(snapshot, ['a', 'b'], c2))
-    expect(fetchSnapshot).toEqual({ snapshot, from: ['c', 'b'] })
-    expect(r.from('b', offer(snapshot)).fetchSnapshot).toBeUndefined()
-    const { index, epoch, membership } = snapshot
-    const { persist, install } = r.step({ type: 'snapshotFetched', snapshot })
-    expect([persist, install]).toMatchObject([
-      { snapshot, compactTo: index, truncateFrom },
-      snapshot,
-    ])
-    const stored = decode(hardStateCodec, persist?.hardState as Uint8Array)
-    expect(stored).toMatchObject({ promised: c2, decided: index })
-    expect(r.status).toMatchObject({ firstIndex: index + 1, lastIndex, commitIndex: index })
-    expect(r.core.appliedPosition()).toEqual({ index, epoch, membership })
-    expect(r.events.map(([name]) => name)).toEqual(
-      expect.arrayContaining(['fetch-snapshot', 'install-snapshot']),
-    )
-  })
+  ])(
+    'is installed in one write if the local log %s the snapshot',
+    (_what, snapshot, truncateFrom, lastIndex) => {
+      const r = follower({}, 4, 1)
+      const { fetchSnapshot } = r.from('c', offer(snapshot, ['a', 'b'], c2))
+      expect(fetchSnapshot).toEqual({ snapshot, from: ['c', 'b'] })
+      expect(r.from('b', offer(snapshot)).fetchSnapshot).toBeUndefined()
+      const { index, epoch, membership } = snapshot
+      const { persist, install } = r.step({ type: 'snapshotFetched', snapshot })
+      expect([persist, install]).toMatchObject([
+        { snapshot, compactTo: index, truncateFrom },
+        snapshot,
+      ])
+      const stored = decode(hardStateCodec, persist?.hardState as Uint8Array)
+      expect(stored).toMatchObject({ promised: c2, decided: index })
+      expect(r.status).toMatchObject({ firstIndex: index + 1, lastIndex, commitIndex: index })
+      expect(r.core.appliedPosition()).toEqual({ index, epoch, membership })
+      expect(r.events.map(([name]) => name)).toEqual(
+        expect.arrayContaining(['fetch-snapshot', 'install-snapshot']),
+      )
+    },
+  )
 
-  test('is acknowledged to the leader once it is installed, and at once where it is not needed', () => {
+  test('is acknowledged to the leader after installation, or at once if the follower has the entries', () => {
     const r = follower({}, 2, 2)
     expect(r.from('b', offer(snapshotAt(2, b1))).fetchSnapshot).toBeUndefined()
     r.from('b', offer(snapshotAt(5, b1)))
@@ -321,7 +332,7 @@ describe('a snapshot', () => {
     expect(r.sent('accepted', 'b').map(({ index }) => index)).toEqual([2, 5])
   })
 
-  test('is not installed where entries have overtaken it, nor fetched by a leader', () => {
+  test('is not installed if the log has caught up during the fetch', () => {
     const r = follower({}, 3)
     const snapshot = snapshotAt(3, b1)
     r.from('b', offer(snapshot))
@@ -332,7 +343,7 @@ describe('a snapshot', () => {
     expect(r.from('b', offer(snapshotAt(5, c2))).fetchSnapshot).toBeUndefined()
   })
 
-  test('that arrives at a leader is installed only if it ends its configuration', () => {
+  test('that arrives at a new leader is installed only if it belongs to a later configuration', () => {
     const states = [1, 2].map((version) => {
       const r = follower()
       const snapshot = snapshotAt(5, b1, version)
@@ -349,7 +360,7 @@ describe('a snapshot', () => {
     ])
   })
 
-  test('that arrives while a log is adopted takes the place of its first entries', () => {
+  test('that arrives while a proposer adopts a log replaces the first entries of that log', () => {
     const r = follower()
     const snapshot = snapshotAt(5, b1)
     r.from('b', offer(snapshot))
@@ -363,7 +374,7 @@ describe('a snapshot', () => {
     expect(r.status).toMatchObject({ role: 'leader', firstIndex: 6, lastIndex: 6 })
   })
 
-  test('brings its members', () => {
+  test('that is installed sets the membership of the replica', () => {
     const r = follower()
     const snapshot = { ...snapshotAt(5, b1), membership: membershipOf(withLearner, 3) }
     r.from('b', { ...offer(snapshot), config: 3 })
@@ -371,7 +382,7 @@ describe('a snapshot', () => {
     expect(r.status.membership).toEqual(snapshot.membership)
   })
 
-  test('that cannot be fetched three times in a row is to be replaced by a later one', () => {
+  test('that fails to download three times makes the replica request a newer snapshot', () => {
     const r = follower()
     const asked = [4, 4, 5, 5, 5].map((index) => {
       r.clear().from('c', offer(snapshotAt(index, b1)))
@@ -383,7 +394,7 @@ describe('a snapshot', () => {
 })
 
 describe('a state transfer', () => {
-  test('asks the leader, then one member after the other, and fails ten timeouts later', () => {
+  test('requests a snapshot from the leader first, and then from each member in turn', () => {
     const r = donor()
     const call = r.refill()
     r.until(12_000)
@@ -392,7 +403,7 @@ describe('a state transfer', () => {
     expect(r.outcome(call)).toMatchObject({ at: 11_100, code: 'UNAVAILABLE' })
   })
 
-  test('needs a snapshot after what was applied, keeps the log, and ends when that is restored', () => {
+  test('accepts only a snapshot beyond the applied index', () => {
     const r = donor()
     const call = r.refill()
     r.step({ type: 'applied', index: 3 })
@@ -411,27 +422,28 @@ describe('a state transfer', () => {
     expect(r.status).toMatchObject({ epoch: b1, commitIndex: 5, lastIndex: 6 })
   })
 
-  test.each(['quorum', 'lease', { maxStalenessMs: 9 }] as const)(
-    'holds back reads of %j',
-    (mode) => {
-      const r = follower({ paxos: { quorumReads: true } }, 4, 3)
-      r.from('b', beat())
-      r.from('b', beat({ decided: 3, echo: r.sent('heartbeatReply')[0]!.stamp }))
-      r.refill()
-      r.from('b', beat({ decided: 4 }))
-      const read = r.read(mode)
-      const head = { config: 1, ballot: b1 }
-      for (const { token } of r.sent('read')) {
-        r.from('b', { type: 'readReply', ...head, token, index: 3 })
-      }
-      for (const { to, token } of r.sent('inspect')) {
-        r.from(to, { type: 'inspected', ...head, token, length: 3, blank: false })
-      }
-      expect(r.outcome(read)).toMatchObject({ index: 4 })
-    },
-  )
+  test.each([
+    ['a quorum read', 'quorum'],
+    ['a lease read', 'lease'],
+    ['a bounded-staleness read', { maxStalenessMs: 9 }],
+  ] as const)('makes %s wait until the old state has been replaced', (_what, mode) => {
+    const r = follower({ paxos: { quorumReads: true } }, 4, 3)
+    r.from('b', beat())
+    r.from('b', beat({ decided: 3, echo: r.sent('heartbeatReply')[0]!.stamp }))
+    r.refill()
+    r.from('b', beat({ decided: 4 }))
+    const read = r.read(mode)
+    const head = { config: 1, ballot: b1 }
+    for (const { token } of r.sent('read')) {
+      r.from('b', { type: 'readReply', ...head, token, index: 3 })
+    }
+    for (const { to, token } of r.sent('inspect')) {
+      r.from(to, { type: 'inspected', ...head, token, length: 3, blank: false })
+    }
+    expect(r.outcome(read)).toMatchObject({ index: 4 })
+  })
 
-  test('asks for a later snapshot after three failures, and waits as long as it has a leader', () => {
+  test('requests a newer snapshot after three failed fetches', () => {
     const r = donor()
     const call = r.refill()
     const snapshot = snapshotAt(7, b1)
@@ -451,7 +463,7 @@ describe('a state transfer', () => {
     expect(r.outcome(call)).toBeUndefined()
   })
 
-  test('does not alternate between the snapshots of donors with different ballots', () => {
+  test('does not alternate between snapshots offered by peers with different ballots', () => {
     const r = donor()
     r.refill()
     const fetched = [b1, c2, b1, c2].map((ballot, at) => {
@@ -461,7 +473,7 @@ describe('a state transfer', () => {
     expect(fetched).toEqual([7, 8, undefined, undefined])
   })
 
-  test('does not take a donor that answers with a snapshot for a silent one', () => {
+  test('does not treat a peer that answers with a snapshot offer as unresponsive', () => {
     const r = donor()
     r.refill()
     for (let n = 0; n < 5; n++) {
@@ -472,7 +484,7 @@ describe('a state transfer', () => {
     expect(r.sent('pull')).toHaveLength(5)
   })
 
-  test('applies no old entries that were being read when it began', () => {
+  test('discards the result of a disk read that began before the transfer', () => {
     const r = follower({ limits: { logWindowBytesMax: 1 } }, 2)
     const [read] = r.from('b', beat({ decided: 2 })).readEntries
     r.refill()
@@ -480,7 +492,7 @@ describe('a state transfer', () => {
     expect(r.delivered()).toEqual([])
   })
 
-  test('ends a campaign, and lets the replica lead again once it has failed', () => {
+  test('keeps the receiving replica from campaigning until the transfer has failed', () => {
     const r = candidate({ paxos: { hibernateAfterMs: 0 } })
     r.refill()
     r.sync()
@@ -491,7 +503,7 @@ describe('a state transfer', () => {
   })
 })
 
-describe('a start', () => {
+describe('a starting replica', () => {
   const epochs = [
     { from: 0, epoch: 0 },
     { from: 1, epoch: b1 },
@@ -506,10 +518,14 @@ describe('a start', () => {
 
   test.each<[string, Partial<DurableState>, number]>([
     ['a log without a hard state', { hardState: undefined }, 0],
-    ['more decided than the log holds', { hardState: hardState(b1, b1, 4) }, 0],
-    ['more applied than the log holds', {}, 4],
-    ['less applied than the snapshot', { snapshot }, 1],
-    ['a gap before the log', { firstIndex: 2, epochs: epochs.slice(1), tail: [] }, 0],
+    ['a decided index beyond the end of its log', { hardState: hardState(b1, b1, 4) }, 0],
+    ['an applied index beyond the end of its log', {}, 4],
+    ['an applied index below the index of its snapshot', { snapshot }, 1],
+    [
+      'a log that starts after index 1 without a snapshot',
+      { firstIndex: 2, epochs: epochs.slice(1), tail: [] },
+      0,
+    ],
   ])('refuses %s', (_what, more, appliedIndex) => {
     expect(() => new Recorded({ recovered: { ...stored, ...more }, appliedIndex })).toThrow(
       expect.objectContaining({ code: 'STORAGE_CORRUPT' }),
@@ -517,16 +533,16 @@ describe('a start', () => {
   })
 
   test.each([
-    [0, 1, [1]],
-    [3, 3, []],
-  ])('with %i entries applied knows %i to be decided', (appliedIndex, commitIndex, delivered) => {
+    ['its stored decided index if it has applied nothing', 0, 1, [1]],
+    ['its applied index if that exceeds its stored decided index', 3, 3, []],
+  ])('treats entries as decided up to %s', (_what, appliedIndex, commitIndex, delivered) => {
     const r = new Recorded({ recovered: stored, appliedIndex })
     r.tick()
     expect(r.status).toMatchObject({ epoch: b1, commitIndex, appliedIndex, lastIndex: 3 })
     expect(r.delivered()).toEqual(delivered)
   })
 
-  test('keeps the stored members and snapshot, whatever members it is given', () => {
+  test('prefers its stored membership to the configured members', () => {
     const r = new Recorded({ recovered: { ...stored, snapshot }, appliedIndex: 2, members: five })
     r.from('c', refill(1))
     expect(r.sent('offer')).toMatchObject([{ snapshot }])

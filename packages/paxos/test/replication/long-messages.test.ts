@@ -1,4 +1,5 @@
-// A message has as many entries as fit into `messageBytesMax`, which can be more than a call can have arguments.
+// A message holds as many entries as fit into `messageBytesMax`, which can exceed the argument limit of a
+// JavaScript call.
 import type { Entry, LogIndex } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { accept, pulled } from '../edges/edge-bench.ts'
@@ -15,7 +16,7 @@ function part(prev: LogIndex): Entry[] {
   })
 }
 
-test('an acceptor is synchronised by messages of 200,000 entries', () => {
+test('the log of an acceptor can be synchronised by messages of 200,000 entries each', () => {
   const r = new Recorded({ limits })
   const end = { syncTo: 2 * COUNT, decided: 2 * COUNT }
   r.from('b', accept(b1, [0, 0], [], end))
@@ -24,7 +25,7 @@ test('an acceptor is synchronised by messages of 200,000 entries', () => {
   expect(r.status.commitIndex).toBe(2 * COUNT)
 })
 
-test('a replica keeps a message of 200,000 decided entries that arrives early', () => {
+test('a replica buffers a message of 200,000 decided entries that arrives early', () => {
   const r = new Recorded({ limits })
   const decided = 3 * COUNT
   r.from('c', answerOf(0, { decided }))

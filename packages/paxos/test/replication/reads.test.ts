@@ -1,4 +1,4 @@
-// Read barriers at one replica, in each mode and role; and the hibernation that calls end.
+// Reads at a single replica, in each mode and role, and hibernation of an idle group.
 import type { NodeId, ReadMode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import type { PaxosMessage, PaxosOptions } from '../../src/index.ts'
@@ -46,7 +46,7 @@ const roles: Readonly<Record<string, (paxos: PaxosOptions, pendingCallsMax?: num
   {
     'a leader': (paxos, pendingCallsMax = 9) => leader({ paxos, limits: { pendingCallsMax } }),
     'a follower': (paxos, pendingCallsMax = 9) => follower({ paxos, limits: { pendingCallsMax } }),
-    'a follower that asks a quorum': (paxos, pendingCallsMax = 9) =>
+    'a follower with leaderless reads': (paxos, pendingCallsMax = 9) =>
       follower({ paxos: { ...paxos, quorumReads: true }, limits: { pendingCallsMax } }),
   }
 
@@ -54,9 +54,9 @@ describe.each(Object.entries(roles))('%s', (role, make) => {
   const known = role === 'a leader' ? 'a' : 'b'
 
   test.each([
-    [{ readTimeoutMs: 425 }, 425, known],
-    [{}, 10_000, undefined],
-  ])('with %j rejects each read after %i ms', (paxos, ms, named) => {
+    ['the configured readTimeoutMs', { readTimeoutMs: 425 }, 425, known],
+    ['10 seconds by default', {}, 10_000, undefined],
+  ])('rejects an unanswered read after %s', (_what, paxos, ms, named) => {
     const r = make(paxos)
     r.answering.clear()
     const first = r.read()
@@ -67,7 +67,7 @@ describe.each(Object.entries(roles))('%s', (role, make) => {
     expect(r.outcome(second)).toMatchObject({ at: ms + 7, code: 'NO_QUORUM' })
   })
 
-  test('lets pendingCallsMax reads wait, and has room again when they have ended', () => {
+  test('refuses a read while pendingCallsMax reads are waiting', () => {
     const r = make({ readTimeoutMs: 50 }, 2)
     for (let n = 0; n < 2; n++) {
       const outcomes = [r.read(), r.read(), r.read(), r.read('local')].map((id) => r.outcome(id))
@@ -79,7 +79,7 @@ describe.each(Object.entries(roles))('%s', (role, make) => {
   })
 })
 
-test('a local read waits for nothing, not even for decided entries', () => {
+test('a local read completes immediately at the applied index, even if more entries are decided', () => {
   const r = follower({}, 3, 2)
   r.step({ type: 'applied', index: 1 })
   expect(r.outcome(r.read('local'))).toEqual({ at: 0, index: 1 })
@@ -87,7 +87,7 @@ test('a local read waits for nothing, not even for decided entries', () => {
 })
 
 describe('a leader', () => {
-  test('confirms a quorum read by a round that began after it, whatever its lease', () => {
+  test('confirms a quorum read only with a heartbeat round that began after the read', () => {
     const r = leader()
     r.commit([1])
     r.propose(1)
@@ -102,11 +102,15 @@ describe('a leader', () => {
     expect(r.outcome(read)).toEqual({ at: 0, index: 1 })
   })
 
-  test.each<[PaxosOptions, number]>([
-    [{}, 900],
-    [{ clockDriftMax: 0 }, 1_000],
-    [{ clockDriftMax: 0.5, electionTimeoutMs: 600 }, 300],
-  ])('with %j has a lease for %i ms', (paxos, ms) => {
+  test.each<[string, PaxosOptions, number]>([
+    ['900 ms by default', {}, 900],
+    ['the whole election timeout if clockDriftMax is 0', { clockDriftMax: 0 }, 1_000],
+    [
+      'half the election timeout if clockDriftMax is 0.5',
+      { clockDriftMax: 0.5, electionTimeoutMs: 600 },
+      300,
+    ],
+  ])('holds a lease for %s', (_what, paxos, ms) => {
     for (const mode of ['lease', { maxStalenessMs: 1e9 }] as const) {
       const r = leader({ paxos })
       r.commit([1])
@@ -117,7 +121,7 @@ describe('a leader', () => {
     }
   })
 
-  test('has no lease from an earlier ballot, nor the freshness that it had as a follower', () => {
+  test('that is newly elected serves no bounded-staleness read until a quorum confirms its ballot', () => {
     const r = follower()
     r.from('b', beat())
     r.from('b', beat({ echo: r.sent('heartbeatReply')[0]!.stamp }))
@@ -133,7 +137,7 @@ describe('a leader', () => {
     }
   })
 
-  test('has no lease after it has asked another to lead, until its next ballot', () => {
+  test('that has started a leadership transfer has no lease until it is elected again', () => {
     const r = leader()
     r.transfer('b')
     r.until(2_000)
@@ -146,7 +150,7 @@ describe('a leader', () => {
     expect(r.outcome(r.read('lease'))).toMatchObject({ index: 0 })
   })
 
-  test('that is the only voter needs no round', () => {
+  test('that is the only voter confirms a read without a heartbeat round', () => {
     const r = new Recorded({ members: { voters: ['a'], learners: ['l'] } })
     r.tick()
     r.sync()
@@ -154,7 +158,7 @@ describe('a leader', () => {
     expect(r.sent()).toEqual([])
   })
 
-  test('answers the reads of members in their mode, within its limit', () => {
+  test('queues at most pendingCallsMax reads forwarded by other members', () => {
     const r = leader({ members: withLearner, limits: { pendingCallsMax: 2 } })
     r.commit([1])
     r.from('x', request(1, true))
@@ -165,7 +169,7 @@ describe('a leader', () => {
     expect(r.sent('readReply', 'c').map(({ token }) => token)).toEqual([3, 4])
   })
 
-  test('forgets the read of a member after readTimeoutMs', () => {
+  test('discards a forwarded read that has waited for readTimeoutMs', () => {
     const r = leader({ paxos: { readTimeoutMs: 50 } })
     r.from('c', request(1))
     r.until(1)
@@ -175,7 +179,7 @@ describe('a leader', () => {
     expect(r.sent('readReply').map(({ token }) => token)).toEqual([2])
   })
 
-  test('takes over the reads that waited for a leader', () => {
+  test('answers the reads that it received while it was a candidate', () => {
     const r = candidate()
     const read = r.read('lease')
     r.sync()
@@ -185,7 +189,7 @@ describe('a leader', () => {
     expect(r.outcome(read)).toMatchObject({ index: 0 })
   })
 
-  test('that is deposed sends the reads of its callers to the next, and answers no others', () => {
+  test('that is deposed forwards the reads of its own clients to the next leader', () => {
     const r = leader()
     const read = r.read()
     r.from('b', request(1))
@@ -198,7 +202,7 @@ describe('a leader', () => {
     expect([r.outcome(read), r.sent('readReply')]).toEqual([{ at: 0, index: 7 }, []])
   })
 
-  test('echoes the latest stamp of each follower, only while it has a lease', () => {
+  test('echoes the latest timestamp of each follower in heartbeats only while holding a lease', () => {
     const r = leader({ members: five })
     r.answering.clear()
     r.answering.set('b', { stamp: 7 })
@@ -209,7 +213,7 @@ describe('a leader', () => {
     expect(echoes).toEqual([1, 7, 7, 7, 7, 7, 7, 7, 0])
   })
 
-  test('echoes nothing before the adopted log is decided', () => {
+  test('echoes no follower timestamp in its heartbeats until the adopted log is decided', () => {
     const r = follower({}, 1)
     r.campaign()
     r.sync()
@@ -224,11 +228,11 @@ describe('a leader', () => {
 })
 
 describe('a follower', () => {
-  test.each<[ReadMode, boolean, boolean]>([
-    ['quorum', false, false],
-    ['lease', true, true],
-    [{ maxStalenessMs: 1e9 }, true, true],
-  ])('sends a read of %j to its leader until it is answered', (mode, lease, quorumReads) => {
+  test.each<[string, ReadMode, boolean, boolean]>([
+    ['a quorum read', 'quorum', false, false],
+    ['a lease read', 'lease', true, true],
+    ['a bounded-staleness read', { maxStalenessMs: 1e9 }, true, true],
+  ])('resends %s until the leader answers', (_what, mode, lease, quorumReads) => {
     const r = follower({ paxos: { heartbeatIntervalMs: 50, quorumReads } }, 2, 1)
     const read = r.read(mode)
     r.until(310)
@@ -241,7 +245,7 @@ describe('a follower', () => {
     expect(r.outcome(read)).toEqual({ at: 310, index: 5 })
   })
 
-  test('is as fresh as its answer that the leader has echoed, at the index of that heartbeat', () => {
+  test('measures its staleness from the last heartbeat response that the leader has acknowledged', () => {
     const r = follower({}, 2)
     for (r.now of [100, 200, 300]) r.from('b', beat())
     const [first, second, third] = r.sent('heartbeatReply').map(({ stamp }) => stamp)
@@ -255,7 +259,7 @@ describe('a follower', () => {
     expect(r.outcome(r.read('lease'))).toBeUndefined()
   })
 
-  test('takes no echo of an answer that is older than those that it remembers', () => {
+  test('does not measure staleness from a heartbeat response that is too old to be remembered', () => {
     const r = follower()
     for (r.now = 1; r.now <= 100; r.now++) r.from('b', beat())
     r.from('b', beat({ echo: r.sent('heartbeatReply')[0]!.stamp }))
@@ -263,20 +267,22 @@ describe('a follower', () => {
   })
 
   test.each([
-    [true, b1, c2],
-    [false, b1, b1],
-    [true, a1, b1],
-  ])(
-    'sets a lease aside only for a transfer (%s) from its ballot (%i)',
-    (transfer, from, epoch) => {
-      const r = follower()
-      r.from('b', beat())
-      r.from('c', prepare(c2, { transfer, accepted: from }))
-      expect(r.status.epoch).toBe(epoch)
-    },
-  )
+    ['promises a new ballot during a lease if its leader is transferring leadership', true, b1, c2],
+    ['promises no new ballot during a lease without a leadership transfer', false, b1, b1],
+    [
+      'promises no new ballot during a lease if an earlier leader started the leadership transfer',
+      true,
+      a1,
+      b1,
+    ],
+  ])('%s', (_what, transfer, from, epoch) => {
+    const r = follower()
+    r.from('b', beat())
+    r.from('c', prepare(c2, { transfer, accepted: from }))
+    expect(r.status.epoch).toBe(epoch)
+  })
 
-  test('takes no echo of an answer from before its restart', () => {
+  test('does not measure staleness from a heartbeat response that it sent before its restart', () => {
     const before = follower()
     before.from('b', beat())
     const r = new Recorded({ seed: 2, recovered: { hardState: hardState(b1, b1, 0) } })
@@ -286,10 +292,10 @@ describe('a follower', () => {
   })
 })
 
-describe('a read without a leader', () => {
+describe('a leaderless quorum read', () => {
   const paxos = { quorumReads: true }
 
-  test('waits until the longest log of a quorum is decided here', () => {
+  test('waits until the longest log in the quorum is decided at the reading replica', () => {
     const r = follower({ paxos, members: five }, 1, 1)
     const read = r.read()
     expect(r.receivers('inspect')).toEqual(['b', 'c', 'd', 'e'])
@@ -306,7 +312,7 @@ describe('a read without a leader', () => {
     expect(r.outcome(read)).toMatchObject({ index: 3 })
   })
 
-  test('counts the undecided entries of its own log', () => {
+  test("waits for the reading replica's undecided entries if the quorum includes that replica", () => {
     const r = follower({ paxos }, 2, 1)
     const read = r.read()
     show(r, 'b', 1)
@@ -315,7 +321,7 @@ describe('a read without a leader', () => {
     expect(r.outcome(read)).toMatchObject({ index: 1 })
   })
 
-  test('does not count the log of a learner that reads', () => {
+  test('at a learner does not count that learner towards the quorum', () => {
     const r = new Recorded({ paxos, members: { voters: ['b', 'c', 'd'], learners: ['a'] } })
     const read = r.read()
     show(r, 'b', 0)
@@ -324,7 +330,7 @@ describe('a read without a leader', () => {
     expect(r.outcome(read)).toMatchObject({ index: 0 })
   })
 
-  test('does not count a log that has lost accepted entries, here or for others', () => {
+  test('does not count a replica that has lost accepted entries towards the quorum', () => {
     const epochs = [
       { from: 0, epoch: 0 },
       { from: 1, epoch: b1 },
@@ -344,7 +350,7 @@ describe('a read without a leader', () => {
     expect(r.status.role).toBe('follower')
   })
 
-  test('passes as soon as its own index is decided, whatever later reads wait for', () => {
+  test('completes as soon as its index is decided, even if later reads still wait', () => {
     const r = follower({ paxos }, 1)
     const reads = [1, 2].map((length) => {
       const read = r.read()
@@ -355,7 +361,7 @@ describe('a read without a leader', () => {
     expect(reads.map((read) => r.outcome(read)?.index)).toEqual([1, undefined])
   })
 
-  test('asks those again that have not answered, each read at its own time', () => {
+  test('is resent periodically to the voters that have not responded', () => {
     const r = follower({ paxos, members: five })
     r.read()
     show(r, 'b', 0)
@@ -366,7 +372,7 @@ describe('a read without a leader', () => {
     expect(r.times('inspect', 'b')).toEqual([0, 100, 400])
   })
 
-  test('asks again at its tick, also where the time is rounded', () => {
+  test('is retried at its scheduled tick despite floating-point rounding of the time', () => {
     const r = follower({ paxos })
     r.now = 212.3
     r.read()
@@ -377,7 +383,7 @@ describe('a read without a leader', () => {
     expect(r.core.wakeAt).toBeGreaterThan(r.now)
   })
 
-  test('gets the end of a log, decided or not, once that is durable', () => {
+  test('gets from each voter the length of its log, including undecided entries', () => {
     const r = follower({}, 3, 1)
     r.from('c', { type: 'inspect', config: 1, ballot: 0, token: 4 })
     const shown = { to: 'c', token: 4, length: 3, blank: false, afterPersist: true }
@@ -396,21 +402,25 @@ describe('hibernation', () => {
   }
 
   test.each([
-    [{}, 10_000],
-    [{ hibernateAfterMs: 500 }, 500],
-    [{ hibernateAfterMs: 0 }, 12_000],
-  ])('with %j ends heartbeats after %i of 12,000 ms', (options, ms) => {
+    ["stops an idle leader's heartbeats after 10 seconds by default", {}, 10_000],
+    [
+      "stops an idle leader's heartbeats after the configured hibernateAfterMs",
+      { hibernateAfterMs: 500 },
+      500,
+    ],
+    ['does not begin if hibernateAfterMs is 0', { hibernateAfterMs: 0 }, 12_000],
+  ])('%s', (_what, options, ms) => {
     expect(lastHeartbeat(leader({ paxos: options }), 12_000)).toBe(ms)
   })
 
   test.each<[string, (r: Recorded) => unknown]>([
     ['a write', (r) => r.commit([1], ['b', 'c'])],
     ['a read', (r) => r.read('lease')],
-    ['the read of a follower', (r) => r.from('b', request(1, true))],
-    ['a change of members', (r) => r.change(abc)],
+    ['a read from a follower', (r) => r.from('b', request(1, true))],
+    ['a membership change', (r) => r.change(abc)],
     ['a state transfer', (r) => r.from('b', { type: 'refill', config: 1, ballot: a1, index: 9 })],
-    ['a follower that has woken', (r) => r.from('b', bare('wake', a1))],
-  ])('is put off, and ended, by %s', (_what, disturb) => {
+    ['a wake message from a follower', (r) => r.from('b', bare('wake', a1))],
+  ])('of a leader is postponed or ended by %s', (_what, disturb) => {
     const r = leader({ paxos })
     r.until(400)
     disturb(r)
@@ -421,7 +431,7 @@ describe('hibernation', () => {
     expect(r.status.role).toBe('leader')
   })
 
-  test('counts from the last decision, and does not wait for a learner that began empty', () => {
+  test('begins once hibernateAfterMs has passed since the last decision, even if a learner started with an empty disk', () => {
     const r = leader({ paxos, members: withLearner })
     r.answering.set('l', { blank: true })
     r.propose(1)
@@ -431,7 +441,7 @@ describe('hibernation', () => {
     expect(lastHeartbeat(r, 5_000)).toBe(800)
   })
 
-  test('of a leader ends when a member asks for one', () => {
+  test('of a leader ends when a member polls for a leader', () => {
     const r = leader({ paxos })
     r.until(5_000)
     r.clear().from('c', ask)
@@ -440,9 +450,12 @@ describe('hibernation', () => {
 
   test.each<[string, (r: Recorded) => unknown]>([
     ['is unreachable', (r) => r.answering.delete('l')],
-    ['has not confirmed it', (r) => r.answering.set('l', { hibernating: false })],
+    ['has not agreed to hibernate', (r) => r.answering.set('l', { hibernating: false })],
     ['lacks an entry', (r) => r.commit([1], ['b', 'c'])],
-    ['does not know where it may vote', (r) => r.answering.set('l', { briefed: false })],
+    [
+      'has yet to confirm that it has forgotten no votes',
+      (r) => r.answering.set('l', { briefed: false }),
+    ],
   ])('does not begin while a learner %s', (_what, spoil) => {
     const r = leader({ paxos, members: withLearner })
     spoil(r)
@@ -450,10 +463,10 @@ describe('hibernation', () => {
   })
 
   test.each([
-    [2, true],
-    [1, false],
-    [3, false],
-  ])('of a follower with two entries, %i of them decided: %s', (decided, hibernating) => {
+    ["begins if its log ends at the leader's decided index", 2, true],
+    ['does not begin if its log has an undecided entry', 1, false],
+    ['does not begin if its log lacks a decided entry', 3, false],
+  ])('of a follower %s', (_what, decided, hibernating) => {
     const r = follower({}, 2)
     r.from('b', beat({ hibernate: true, decided }))
     expect(r.sent('heartbeatReply')).toMatchObject([{ hibernating }])
@@ -464,24 +477,25 @@ describe('hibernation', () => {
     ['a proposal', ['b'], (r) => r.propose(1)],
     ['a read', ['b'], (r) => r.read('local')],
     ['a state transfer', ['b'], (r) => r.refill()],
-    ['a member without a leader', ['b'], (r) => r.from('c', ask)],
-    ['a lost connection', ['b'], (r) => r.step({ type: 'peerUnreachable', peer: 'b' })],
-    ['its leader', [], (r) => r.from('b', beat())],
-  ])(
-    'of a follower is ended by %s, and the leader has a timeout to answer',
-    (_what, woken, wake) => {
-      const r = follower()
-      r.from('b', beat({ hibernate: true }))
-      r.until(60_000)
-      r.step({ type: 'peerUnreachable', peer: 'c' })
-      expect(r.core.wakeAt).toBe(NEVER)
-      for (let n = 0; n < 2; n++) wake(n === 0 ? r.clear() : r)
-      r.until(999)
-      expect([r.receivers('wake'), r.sent('ask')]).toEqual([woken, []])
-      r.until(1_200)
-      expect(r.receivers('ask')).toContain('c')
-      r.clear().from('b', beat())
-      expect(r.sent('heartbeatReply')).toMatchObject([{ hibernating: false }])
-    },
-  )
+    ['a poll from a member without a leader', ['b'], (r) => r.from('c', ask)],
+    [
+      'a lost connection to the leader',
+      ['b'],
+      (r) => r.step({ type: 'peerUnreachable', peer: 'b' }),
+    ],
+    ['a heartbeat from the leader', [], (r) => r.from('b', beat())],
+  ])('of a follower is ended by %s', (_what, woken, wake) => {
+    const r = follower()
+    r.from('b', beat({ hibernate: true }))
+    r.until(60_000)
+    r.step({ type: 'peerUnreachable', peer: 'c' })
+    expect(r.core.wakeAt).toBe(NEVER)
+    for (let n = 0; n < 2; n++) wake(n === 0 ? r.clear() : r)
+    r.until(999)
+    expect([r.receivers('wake'), r.sent('ask')]).toEqual([woken, []])
+    r.until(1_200)
+    expect(r.receivers('ask')).toContain('c')
+    r.clear().from('b', beat())
+    expect(r.sent('heartbeatReply')).toMatchObject([{ hibernating: false }])
+  })
 })

@@ -1,5 +1,5 @@
-// Phase 2 at one replica: the limits of proposals and streams, repetition after a loss, what counts as
-// decided, and what the replica reports about it.
+// Phase 2 at a single replica: proposal limits, flow control, retransmission, the decided index,
+// and status reports.
 import type { Limits, NodeId } from '@quorate/core'
 import { decode, membershipOf } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -34,7 +34,7 @@ import {
 const gapAfter = (index: number): Accepted => ({ ...(accepted(a1, index) as Accepted), gap: true })
 
 describe('a proposal', () => {
-  test('is refused by a replica that does not lead, which names the leader that it knows', () => {
+  test('is refused by a follower or candidate with NOT_LEADER', () => {
     for (const [r, known] of [
       [follower(), 'b'],
       [candidate(), undefined],
@@ -46,17 +46,65 @@ describe('a proposal', () => {
     }
   })
 
-  test.each<[Partial<Limits>, number[], number[], string | undefined]>([
-    [{}, [], [], 'INVALID_ARGUMENT'],
-    [{ commandBytesMax: 10 }, [], [10, 10], undefined],
-    [{ commandBytesMax: 10 }, [], [10, 11], 'LIMIT_EXCEEDED'],
-    [{ batchCommandsMax: 2 }, [], [1, 1], undefined],
-    [{ batchCommandsMax: 2 }, [], [1, 1, 1], 'LIMIT_EXCEEDED'],
-    [{ pendingCallsMax: 3 }, [1], [1, 1], undefined],
-    [{ pendingCallsMax: 3 }, [1, 1], [1, 1], 'PROPOSAL_DROPPED'],
-    [{ uncommittedBytesMax: 10 }, [2, 3], [2, 3], undefined],
-    [{ uncommittedBytesMax: 10 }, [2, 3], [3, 3], 'PROPOSAL_DROPPED'],
-  ])('with %j, after undecided %j, of %j bytes: %s', (limits, waiting, sizes, code) => {
+  test.each<[string, Partial<Limits>, number[], number[], string | undefined]>([
+    ['refused if it has no commands', {}, [], [], 'INVALID_ARGUMENT'],
+    [
+      'accepted if each command has exactly commandBytesMax bytes',
+      { commandBytesMax: 10 },
+      [],
+      [10, 10],
+      undefined,
+    ],
+    [
+      'refused if a command exceeds commandBytesMax',
+      { commandBytesMax: 10 },
+      [],
+      [10, 11],
+      'LIMIT_EXCEEDED',
+    ],
+    [
+      'accepted if it has exactly batchCommandsMax commands',
+      { batchCommandsMax: 2 },
+      [],
+      [1, 1],
+      undefined,
+    ],
+    [
+      'refused if it has more than batchCommandsMax commands',
+      { batchCommandsMax: 2 },
+      [],
+      [1, 1, 1],
+      'LIMIT_EXCEEDED',
+    ],
+    [
+      'accepted if it brings the number of undecided commands to exactly pendingCallsMax',
+      { pendingCallsMax: 3 },
+      [1],
+      [1, 1],
+      undefined,
+    ],
+    [
+      'dropped if it would bring the number of undecided commands above pendingCallsMax',
+      { pendingCallsMax: 3 },
+      [1, 1],
+      [1, 1],
+      'PROPOSAL_DROPPED',
+    ],
+    [
+      'accepted if it brings the size of the undecided commands to exactly uncommittedBytesMax',
+      { uncommittedBytesMax: 10 },
+      [2, 3],
+      [2, 3],
+      undefined,
+    ],
+    [
+      'dropped if it would bring the size of the undecided commands above uncommittedBytesMax',
+      { uncommittedBytesMax: 10 },
+      [2, 3],
+      [3, 3],
+      'PROPOSAL_DROPPED',
+    ],
+  ])('is %s', (_what, limits, waiting, sizes, code) => {
     const r = leader({ limits })
     // Decided entries take no room.
     r.commit([5, 5])
@@ -65,7 +113,7 @@ describe('a proposal', () => {
     expect(r.status.lastIndex).toBe(2 + waiting.length + (code === undefined ? sizes.length : 0))
   })
 
-  test('has the room that undecided proposals of an earlier ballot leave', () => {
+  test('is dropped if undecided proposals from an earlier ballot have used up uncommittedBytesMax', () => {
     const r = leader({ limits: { uncommittedBytesMax: 10 } })
     r.propose(4)
     r.from('b', bare('nack', b1))
@@ -76,7 +124,7 @@ describe('a proposal', () => {
     expect(r.outcome(r.propose(1))?.code).toBe('PROPOSAL_DROPPED')
   })
 
-  test('is sent while the leader writes, and applied only once it has written', () => {
+  test('is sent while the leader is still writing it, but is applied only after that write', () => {
     const r = leader({ members: withLearner })
     r.propose(1, 1)
     const sent = ['b', 'c', 'l'].map((to) => ({ to, prev: 0, afterPersist: false }))
@@ -89,7 +137,7 @@ describe('a proposal', () => {
     expect([r.status.commitIndex, r.delivered()]).toEqual([2, [1, 2]])
   })
 
-  test('is not decided by a partial acceptance, nor by one beyond the log', () => {
+  test('is not decided by acceptances that are partial, from a non-member or beyond the log', () => {
     const r = leader({ members: five }, ['e'])
     r.propose(1)
     r.sync()
@@ -103,15 +151,50 @@ describe('a proposal', () => {
   })
 })
 
-test.each<[number, PaxosQuorums | undefined, number[]]>([
-  [5, undefined, [3, 3, 3, 3, 3]],
-  [4, undefined, [3, 3, 2, 2, 3]],
-  [5, { prepare: 4, accept: 2 }, [4, 2, 2, 4, 2]],
-  [5, { prepare: 2, accept: 4 }, [2, 4, 4, 2, 4]],
-  [5, { prepare: 4, accept: 4 }, [4, 4, 2, 2, 4]],
-  [5, { prepare: 5, accept: 1 }, [5, 1, 1, 5, 1]],
-  [5, { prepare: 1, accept: 5 }, [1, 5, 5, 1, 5]],
-])('%i voters with %j: to lead, decide, confirm, inspect and stay take %j', (n, quorums, sizes) => {
+test.each<[string, number, PaxosQuorums | undefined, number[]]>([
+  [
+    'a group of five needs three voters to elect a leader, keep it, write and read',
+    5,
+    undefined,
+    [3, 3, 3, 3, 3],
+  ],
+  [
+    'a group of four needs three voters to elect a leader, keep it and write, but only two to read',
+    4,
+    undefined,
+    [3, 3, 2, 2, 3],
+  ],
+  [
+    'with prepare and accept quorums of 4 and 2, elections and leaderless reads need four of five voters, but writes and leader reads need two',
+    5,
+    { prepare: 4, accept: 2 },
+    [4, 2, 2, 4, 2],
+  ],
+  [
+    'with prepare and accept quorums of 2 and 4, elections and leaderless reads need two of five voters, but writes and leader reads need four',
+    5,
+    { prepare: 2, accept: 4 },
+    [2, 4, 4, 2, 4],
+  ],
+  [
+    'with prepare and accept quorums of 4 and 4, elections and writes need four of five voters, but reads need two',
+    5,
+    { prepare: 4, accept: 4 },
+    [4, 4, 2, 2, 4],
+  ],
+  [
+    'with prepare and accept quorums of 5 and 1, elections and leaderless reads need all five voters, but writes and leader reads need one',
+    5,
+    { prepare: 5, accept: 1 },
+    [5, 1, 1, 5, 1],
+  ],
+  [
+    'with prepare and accept quorums of 1 and 5, elections and leaderless reads need one voter, but writes and leader reads need all five',
+    5,
+    { prepare: 1, accept: 5 },
+    [1, 5, 5, 1, 5],
+  ],
+])('%s', (_what, n, quorums, sizes) => {
   const voters = five.voters.slice(0, n)
   const options = { members: { voters, learners: ['l'] }, paxos: { quorums, quorumReads: true } }
   /** How many voters it takes, with the replica itself. The learner comes first, and adds nothing. */
@@ -152,7 +235,7 @@ test.each<[number, PaxosQuorums | undefined, number[]]>([
   expect([lead, decide, confirm, inspect, stay]).toEqual(sizes)
 })
 
-test('a proposer replaces its longer log by that of a larger ballot, which it gets without a gap', () => {
+test('a proposer replaces its own entries with the log accepted in a larger ballot', () => {
   const r = follower({ members: five }, 3, 1)
   r.from('c', bare('nack', c2))
   r.campaign()
@@ -168,14 +251,14 @@ test('a proposer replaces its longer log by that of a larger ballot, which it ge
   expect(persist).toMatchObject({ truncateFrom: 2, append: entriesOf(2, c2, c2) })
 })
 
-describe('the stream to a peer', () => {
-  test('begins with another request where its promise was lost', () => {
+describe('replication to a peer', () => {
+  test('begins with another prepare if the promise of the peer was lost', () => {
     const r = leader({}, ['c'])
     r.confirm('c')
     expect(r.receivers('prepare')).toEqual(['c'])
   })
 
-  test('is probed where the first message was lost, though there are no entries', () => {
+  test('sends an empty accept message if the first message was lost, even for an empty log', () => {
     const r = leader({}, ['c'])
     r.from('c', promise(a1))
     r.answering.set('c', {})
@@ -184,28 +267,28 @@ describe('the stream to a peer', () => {
     expect(r.times('accept', 'c')).toEqual([0, 100])
   })
 
-  test.each<Partial<Limits>>([{ inflightMessagesMax: 2 }, { inflightBytesMax: 20 }])(
-    'stops at %j, and goes on with each acceptance',
-    (limits) => {
-      const r = leader({ limits: { ...limits, messageBytesMax: 20 } })
-      for (let n = 0; n < 5; n++) r.propose(10)
-      expect(r.streamed('b')).toEqual([[1], [2]])
-      r.from('b', accepted(a1, 1))
-      expect(r.streamed('b')).toEqual([[1], [2], [3, 4]])
-      expect(r.streamed('c')).toEqual([[1], [2]])
-    },
-  )
+  test.each<[string, Partial<Limits>]>([
+    ['inflightMessagesMax', { inflightMessagesMax: 2 }],
+    ['inflightBytesMax', { inflightBytesMax: 20 }],
+  ])('pauses at the limit %s until an acceptance arrives', (_what, limits) => {
+    const r = leader({ limits: { ...limits, messageBytesMax: 20 } })
+    for (let n = 0; n < 5; n++) r.propose(10)
+    expect(r.streamed('b')).toEqual([[1], [2]])
+    r.from('b', accepted(a1, 1))
+    expect(r.streamed('b')).toEqual([[1], [2], [3, 4]])
+    expect(r.streamed('c')).toEqual([[1], [2]])
+  })
 
-  test('has messages of at most messageBytesMax, or of one entry', () => {
+  test('sends at most messageBytesMax per message, unless a single entry is larger', () => {
     const r = leader({ limits: { messageBytesMax: 20 } })
     r.propose(10, 10, 1, 30, 10, 11)
     expect(r.streamed('b')).toEqual([[1, 2], [3], [4], [5], [6]])
   })
 
   test.each([
-    [1_000, 48],
-    [30, 30],
-  ])('reads old entries once, for four messages or %i bytes', (inflightBytesMax, bytesMax) => {
+    ['the size of four messages', 1_000, 48],
+    ['inflightBytesMax if that is less than the size of four messages', 30, 30],
+  ])('limits a disk read to %s', (_what, inflightBytesMax, bytesMax) => {
     const limits = { logWindowBytesMax: 1, messageBytesMax: 12, inflightBytesMax }
     const r = leader({ limits }, ['c'])
     r.commit([6, 6, 6, 6, 6])
@@ -219,11 +302,27 @@ describe('the stream to a peer', () => {
   })
 
   test.each<[string, (epoch: number) => Partial<Promise1b>, number]>([
-    ['of the adopted ballot', () => ({ accepted: b1, length: 2, decided: 1 }), 2],
-    ['of the adopted ballot, and longer', () => ({ accepted: b1, length: 9, decided: 1 }), 3],
-    ['of another ballot', () => ({ accepted: a1, length: 3, decided: 1 }), 1],
-    ['of this ballot', (epoch) => ({ accepted: epoch, length: 4, decided: 1 }), 4],
-  ])('begins after what must be equal in a log %s', (_what, standing, prev) => {
+    [
+      "the peer's whole log if it was accepted in the adopted ballot",
+      () => ({ accepted: b1, length: 2, decided: 1 }),
+      2,
+    ],
+    [
+      'only the adopted entries if the peer has a longer log of the adopted ballot',
+      () => ({ accepted: b1, length: 9, decided: 1 }),
+      3,
+    ],
+    [
+      "only the decided entries if the peer's log was accepted in another ballot",
+      () => ({ accepted: a1, length: 3, decided: 1 }),
+      1,
+    ],
+    [
+      "the peer's whole log if it was accepted in the current ballot",
+      (epoch) => ({ accepted: epoch, length: 4, decided: 1 }),
+      4,
+    ],
+  ])('skips %s', (_what, standing, prev) => {
     const r = follower({}, 3, 1)
     r.campaign()
     r.sync()
@@ -235,7 +334,7 @@ describe('the stream to a peer', () => {
     expect(r.sent('accept', 'c')).toMatchObject([{ prev, prevEpoch, syncTo: 3, decided: 1 }])
   })
 
-  test('goes back once for a gap, and again after a probe has found it still', () => {
+  test('resends entries only once when the peer reports the same gap repeatedly', () => {
     const r = leader()
     for (let n = 0; n < 4; n++) r.propose(1)
     r.clear()
@@ -247,7 +346,7 @@ describe('the stream to a peer', () => {
     expect(r.streamed('b')).toEqual([[2, 3, 4], [], [2, 3, 4]])
   })
 
-  test('repeats a backlog again only after the response to a later heartbeat', () => {
+  test('resends a backlog a second time only after the response to a later heartbeat', () => {
     const r = leader()
     for (let n = 0; n < 4; n++) r.propose(50_000)
     r.clear().from('b', gapAfter(1))
@@ -261,7 +360,7 @@ describe('the stream to a peer', () => {
     expect(r.streamed('b').flat()).toEqual([3, 4])
   })
 
-  test('is probed on a new connection before a backlog is repeated', () => {
+  test("checks the peer's log position on a new connection before resending a backlog", () => {
     const r = leader()
     r.propose(50_000)
     r.clear().step({ type: 'peerReachable', peer: 'b' })
@@ -270,7 +369,7 @@ describe('the stream to a peer', () => {
     expect(r.streamed('b')).toEqual([[], [1]])
   })
 
-  test('is probed a heartbeat interval after entries left, however many have followed', () => {
+  test("checks the peer's log position if entries stay unacknowledged for a heartbeat interval", () => {
     const r = leader()
     r.until(150)
     r.propose(1)
@@ -280,7 +379,7 @@ describe('the stream to a peer', () => {
     expect(r.times('accept', 'b')).toEqual([150, 240, 300])
   })
 
-  test('goes on with further reads of old entries, and then with those in memory', () => {
+  test('sends old entries from successive disk reads, and then the entries in memory', () => {
     const r = leader({ limits: { logWindowBytesMax: 1 } }, ['c'])
     r.commit([6, 6])
     let reads = r.from('c', promise(a1)).readEntries
@@ -296,7 +395,7 @@ describe('the stream to a peer', () => {
     expect(r.streamed('c')).toEqual([[1], [2], [3]])
   })
 
-  test('begins again where a peer reports less than it had accepted', () => {
+  test('restarts from an earlier index if the peer reports fewer entries than it had accepted', () => {
     const r = leader()
     r.commit([1, 1, 1])
     r.clear().from('b', promise(a1, { accepted: a1, length: 1 }))
@@ -306,14 +405,14 @@ describe('the stream to a peer', () => {
     expect(r.sent('takeOver')).toEqual([])
   })
 
-  test('is not probed while there is nothing to send', () => {
+  test('sends only heartbeats while the peer is up to date', () => {
     const r = leader()
     r.commit([1], ['b', 'c'])
     r.clear().until(500)
     expect(new Set(r.sent().map(({ type }) => type))).toEqual(new Set(['heartbeat']))
   })
 
-  test('goes back to the last acceptance on a new connection', () => {
+  test('resumes from the last acceptance on a new connection', () => {
     const r = leader({}, ['c'])
     r.commit([1])
     r.clear().step({ type: 'peerReachable', peer: 'b' })
@@ -324,7 +423,7 @@ describe('the stream to a peer', () => {
     expect(r.receivers('prepare')).toEqual(['c'])
   })
 
-  test('reports the decided index once, to those that have the entries, and not under load', () => {
+  test('sends a decide message only once, when no entry is left undecided', () => {
     const r = leader()
     r.propose(1, 1)
     r.sync()
@@ -340,7 +439,7 @@ describe('the stream to a peer', () => {
 })
 
 describe('a follower', () => {
-  test('writes only new entries, acknowledges them after the write, and reports a gap', () => {
+  test('writes only the entries that it does not already have', () => {
     const r = follower({}, 2)
     const { persist } = r.from('b', accept(b1, [1, b1], entriesOf(2, b1, b1)))
     expect(persist).toEqual({ seq: r.seq, append: entriesOf(3, b1) })
@@ -350,7 +449,7 @@ describe('a follower', () => {
     expect(r.sent()).toMatchObject(acks)
   })
 
-  test('stores the decided index as a hint, unless it accepts a new ballot too', () => {
+  test('passes its hard state to the storage as a hint if only the decided index has changed', () => {
     const r = follower({}, 2)
     r.now += 1_000
     const hint = r.from('b', accept(b1, [2, b1], entriesOf(3, b1), { decided: 1 })).persist
@@ -363,11 +462,11 @@ describe('a follower', () => {
     expect(vote!.isHint).toBeUndefined()
   })
 
-  test.each<(decided: number) => PaxosMessage>([
-    (decided) => accept(b1, [0, 0], [], { decided }),
-    (decided) => beat({ decided }),
-    (decided) => ({ type: 'decide', config: 1, ballot: b1, decided }),
-  ])('takes a decided index as far as its log goes, and never back (%#)', (message) => {
+  test.each<[string, (decided: number) => PaxosMessage]>([
+    ['an accept message', (decided) => accept(b1, [0, 0], [], { decided })],
+    ['a heartbeat', (decided) => beat({ decided })],
+    ['a decide message', (decided) => ({ type: 'decide', config: 1, ballot: b1, decided })],
+  ])('does not let %s advance its decided index beyond the end of its log', (_what, message) => {
     const r = follower({}, 3)
     const indexes = [2, 1, 9].map((decided) => {
       r.from('b', message(decided))
@@ -379,7 +478,7 @@ describe('a follower', () => {
     ])
   })
 
-  test('takes the log of a new leader in one write with its ballot, once it has all of it', () => {
+  test("stores a new leader's log and ballot in one write, once the whole log has arrived", () => {
     const r = follower({}, 5, 1)
     r.from('c', prepare(c2))
     r.sync()
@@ -394,7 +493,7 @@ describe('a follower', () => {
     ])
   })
 
-  test('does not join the parts of the logs of two leaders', () => {
+  test('does not combine partial logs from two leaders', () => {
     const r = follower()
     const b3 = ballot(3, 'b')
     r.from('c', prepare(c2))
@@ -404,7 +503,7 @@ describe('a follower', () => {
     expect(r.status.lastIndex).toBe(0)
   })
 
-  test('delivers no more than applyBytesMax before entries are applied', () => {
+  test('hands at most applyBytesMax of unapplied entries to the state machine', () => {
     const r = follower({ limits: { applyBytesMax: 12 } }, 5)
     r.from('b', beat({ decided: 5 }))
     r.from('b', beat({ decided: 5 }))
@@ -415,29 +514,46 @@ describe('a follower', () => {
   })
 
   test.each([
-    [1_023, 999, [undefined, 1_024]],
-    [1_024, 0, [1_024, undefined]],
-    [1, 1_000, [1, undefined]],
-    [0, 1_000, [undefined, undefined]],
-  ])(
-    'with %i entries decided within %i ms stores %j with the next two writes',
-    (decided, now, stored) => {
-      const r = follower({}, 1_024)
-      r.now = now
-      const saved = [1_025, 1_026].map((index) => {
-        const message = accept(b1, [index - 1, b1], entriesOf(index, b1), {
-          decided: decided && decided + index - 1_025,
-        })
-        const bytes = r.from('b', message).persist?.hardState
-        return bytes && decode(hardStateCodec, bytes).decided
+    [
+      'postpones storing its decided index while less than a second has passed and fewer than 1,024 entries are decided',
+      1_023,
+      999,
+      [undefined, 1_024],
+    ],
+    [
+      'stores its decided index at once when 1,024 more entries are decided',
+      1_024,
+      0,
+      [1_024, undefined],
+    ],
+    [
+      'stores its decided index after a second, even if only one entry was decided',
+      1,
+      1_000,
+      [1, undefined],
+    ],
+    [
+      'does not store an unchanged decided index, even after a second',
+      0,
+      1_000,
+      [undefined, undefined],
+    ],
+  ])('%s', (_what, decided, now, stored) => {
+    const r = follower({}, 1_024)
+    r.now = now
+    const saved = [1_025, 1_026].map((index) => {
+      const message = accept(b1, [index - 1, b1], entriesOf(index, b1), {
+        decided: decided && decided + index - 1_025,
       })
-      expect(saved).toEqual(stored)
-    },
-  )
+      const bytes = r.from('b', message).persist?.hardState
+      return bytes && decode(hardStateCodec, bytes).decided
+    })
+    expect(saved).toEqual(stored)
+  })
 })
 
 describe('the status', () => {
-  test('of a leader has its log, and the progress of each peer', () => {
+  test('of a leader reports its log indexes and the progress of each peer', () => {
     const r = leader({ members: withLearner }, ['c', 'l'])
     r.commit([1, 1, 1])
     r.step({ type: 'snapshotTaken', snapshot: snapshotAt(2, a1), compactTo: 1 })
@@ -468,7 +584,7 @@ describe('the status', () => {
     })
   })
 
-  test('is announced as changed with each ballot, leader, membership and role, and only then', () => {
+  test('is flagged as changed exactly when the ballot, leader, membership or role changes', () => {
     const r = new Recorded()
     const sign = stopSign(2, b1, { voters: ['a', 'b'] }, 2)
     const changed = [
@@ -484,7 +600,7 @@ describe('the status', () => {
     expect(candidate().from('b', bare('nack', c2)).statusChanged).toBe(true)
   })
 
-  test('has the position of what is applied, with the members in force there', () => {
+  test('includes the applied index and the membership in force at that index', () => {
     const r = follower({}, 1, 1)
     const next = { voters: ['a', 'b'] }
     r.from('c', pulled(c2, 1, 3, [stopSign(2, b1, next, 2), ...entriesOf(3, c2)], 2))
@@ -501,7 +617,7 @@ describe('the status', () => {
   })
 })
 
-test('a tracer gets the events of a replica, each with its ballot and configuration', () => {
+test('a tracer receives the events of a replica, each with its ballot and configuration', () => {
   const r = follower({}, 1)
   r.campaign()
   r.sync()

@@ -1,4 +1,5 @@
-// A replica that needs decided entries, after requests that had no answer: its long wait must not keep it from a donor that has them.
+// A replica whose requests for decided entries go unanswered. Its growing retry delay must not keep it from
+// a peer that has them.
 import type { NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -42,14 +43,14 @@ function damagedAndAlone(): Group {
   return group
 }
 
-test('a damaged voter soon elects a leader with a voter that is opened long after its host', () => {
+test('a voter with a damaged log helps elect a leader soon after a long-stopped peer restarts', () => {
   const group = damagedAndAlone()
   group.restart('b')
   live(group, 5_000)
   expect(group.leader()).toBeDefined()
 })
 
-test('a damaged voter soon elects a leader with a donor that returns after a long silence', () => {
+test('a voter with a damaged log helps elect a leader soon after a long partition heals', () => {
   const group = damagedAndAlone()
   group.restart('b')
   group.cut('c', 'b')
@@ -61,7 +62,7 @@ test('a damaged voter soon elects a leader with a donor that returns after a lon
   expect(group.leader()).toBeDefined()
 })
 
-test('a damaged voter repeats its wake to each connected host in turn', () => {
+test('a voter with a damaged log sends wake messages to each connected host in turn', () => {
   const group = damagedAndAlone()
   for (const peer of ['d', 'e', 'f']) {
     group.join(peer)
@@ -74,7 +75,7 @@ test('a damaged voter repeats its wake to each connected host in turn', () => {
   expect(wakes.map(({ to }) => to)).toEqual(['d', 'e', 'd', 'e'])
 })
 
-test('a voter fetches the stop-sign from another donor if the first has a full disk', () => {
+test('a voter fetches a missed stop-sign from another peer if the disk of the leader is full', () => {
   const group = started()
   group.partition(['a', 'b'], ['c'])
   group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['l'] })
@@ -86,14 +87,14 @@ test('a voter fetches the stop-sign from another donor if the first has a full d
   expect(statusOf(group, 'c').membership.version).toBe(2)
 })
 
-test('a damaged voter asks each member in turn, also at the longest wait', () => {
+test('a voter with a damaged log asks every member for entries, even at the longest retry delay', () => {
   const group = damagedAndAlone()
   group.advance(240_000)
   const requests = group.matching({ where: ({ type }) => type === 'pull' })
   expect(new Set(requests.map(({ to }) => to))).toEqual(new Set(['a', 'b']))
 })
 
-test('the long wait ends once the leader has sent the entries', () => {
+test('the fetch retry delay is reset once the leader has sent the missing entries', () => {
   const r = follower()
   for (r.now = 2_000; r.now < 60_000; r.now += 100) r.from('c', answerOf(0, { decided: 1 }))
   r.from('b', accept(b1, [0, 0], entriesOf(1, b1), { decided: 1 }))
@@ -103,7 +104,7 @@ test('the long wait ends once the leader has sent the entries', () => {
   expect(r.times('pull', 'c')).toEqual([0, 300])
 })
 
-test('a member that is gone does not lengthen the wait for one that is up', () => {
+test('an unreachable member does not lengthen the fetch retry delay for a reachable member', () => {
   const r = new Recorded()
   r.from('c', answerOf(0, { decided: 3 }))
   r.from('c', pulled(b1, 0, 3, entriesOf(1, b1)))
@@ -113,7 +114,7 @@ test('a member that is gone does not lengthen the wait for one that is up', () =
   expect(r.times('pull', 'c')).toEqual([300, 600])
 })
 
-test('the wait is short again after a quick answer for a part that has waited long', () => {
+test('a quick response resets the fetch retry delay even while an older request is outstanding', () => {
   const r = new Recorded({ members: { voters: ['a', 'c'] } })
   r.from('c', answerOf(0, { decided: 4 }))
   r.from('c', pulled(b1, 0, 4, entriesOf(1, b1)))
@@ -123,7 +124,7 @@ test('the wait is short again after a quick answer for a part that has waited lo
   expect(r.times('pull', 'c')).toEqual([300])
 })
 
-test('long entries that wait for the part of a silent donor are limited in bytes', () => {
+test('a replica limits the bytes of fetched entries that it buffers out of order', () => {
   const r = new Recorded({ limits: { messageBytesMax: 100, inflightBytesMax: 1_200 } })
   r.from('c', answerOf(0, { decided: 100 }))
   r.from('c', pulled(b1, 0, 100, entriesOf(1, ...Array.from({ length: 10 }, () => b1))))
@@ -140,7 +141,7 @@ test('long entries that wait for the part of a silent donor are limited in bytes
   expect(r.sent('pull', 'c')).toMatchObject([{ first: 24, last: 30 }])
 })
 
-test('the wake of a damaged replica does not make it the donor of another', () => {
+test('a replica does not fetch entries from a peer that knows no configuration', () => {
   const voters = ['a', 'b', 'c', 'd', 'e']
   const group = new CoreCluster({ consensus: paxos(), members: { voters } })
   group.campaign('a')
@@ -179,7 +180,7 @@ function moved(voters: readonly NodeId[]): Group {
   return group
 }
 
-test('a damaged voter takes the snapshot of the only other one, while it asks members that are gone', () => {
+test('a voter with a damaged log installs a snapshot even if former members do not respond', () => {
   const group = moved(['d', 'e', 'f'])
   group.crash('e')
   group.damage('f', 1)
@@ -199,9 +200,9 @@ test('a damaged voter takes the snapshot of the only other one, while it asks me
 })
 
 test.each([
-  ['one of them', 'c'],
-  ['none of them', 'f'],
-])('an empty voter that knows only the first members, and is %s, wakes its group', (_, id) => {
+  ['is an initial member', 'c'],
+  ['joined later', 'f'],
+])('a voter that %s wakes its hibernating group after losing its disk', (_, id) => {
   const group = moved(['d', 'e', id])
   live(group, 3_000)
   group.loseDisk(id)
@@ -230,7 +231,7 @@ function withOldSnapshot(): Group {
   return group
 }
 
-test('an empty voter wakes its group after a snapshot from before it joined', () => {
+test('a voter with a replaced disk wakes its hibernating group after installing a snapshot from before it joined', () => {
   const group = withOldSnapshot()
   loseAll(group)
   expect(statusOf(group, 'f').membership.version).toBe(1)
@@ -238,13 +239,13 @@ test('an empty voter wakes its group after a snapshot from before it joined', ()
   expect(statusOf(group, 'f').membership.version).toBe(3)
 })
 
-test('an empty voter fetches the rest at once after a snapshot from before it joined', () => {
+test('a voter with a replaced disk fetches entries right after installing a snapshot from before it joined', () => {
   const group = withOldSnapshot()
   pass(group, group.ids, { held: ['wake'] })
   expect(statusOf(group, 'f').membership.voters).toContain('f')
 })
 
-test('an empty voter that was removed and added again wakes its group', () => {
+test('a voter that was removed and added again wakes its hibernating group after losing its disk', () => {
   const group = started(2_000)
   for (const id of ['d', 'e']) group.join(id)
   group.changeMembership('a', { voters: ['d'] })
@@ -264,7 +265,7 @@ test('an empty voter that was removed and added again wakes its group', () => {
   expect(statusOf(group, 'c').membership.version).toBe(4)
 })
 
-test('an empty voter wakes its group after it has fetched all entries of a former member', () => {
+test('a voter with a replaced disk wakes its hibernating group even after it has fetched all entries of a former member', () => {
   const group = started(2_000)
   group.join('f')
   group.crash('c')
@@ -284,7 +285,7 @@ test('an empty voter wakes its group after it has fetched all entries of a forme
   expect(statusOf(group, 'f').membership.version).toBe(4)
 })
 
-test('an empty voter wakes its group after a former member has reported a leader', () => {
+test('a voter with a replaced disk wakes its hibernating group even if a former member reported a leader', () => {
   const group = started(2_000)
   group.join('d')
   group.changeMembership('a', { voters: ['a', 'b', 'd'] })
@@ -303,7 +304,7 @@ test('an empty voter wakes its group after a former member has reported a leader
   expect(statusOf(group, 'c').membership.version).toBe(4)
 })
 
-test('a voter campaigns if the repair of its log was the last message of its leader', () => {
+test("a voter campaigns if the leader crashes right after it has repaired the voter's log", () => {
   const group: Group = new CoreCluster({
     consensus: paxos({ hibernateAfterMs: 0 }),
     members: { voters: ['a', 'b', 'c', 'd'] },
@@ -322,7 +323,7 @@ test('a voter campaigns if the repair of its log was the last message of its lea
   expect(group.leader()).toBe('c')
 })
 
-test('a draining voter that reaches all leads where the campaigns of another keep failing', () => {
+test('a draining voter becomes leader if the campaigns of another voter keep failing', () => {
   const group: Group = new CoreCluster({
     consensus: paxos(),
     members: { voters: ['a', 'b', 'c', 'd', 'e'] },
@@ -349,7 +350,7 @@ test('a draining voter that reaches all leads where the campaigns of another kee
   expect(group.calls.get(call)).toMatchObject({ state: 'done' })
 })
 
-test('an empty voter that restarts with members that do not include it wakes its group', () => {
+test('a voter wakes its hibernating group if it restarts with an old membership that does not include it', () => {
   const group = withOldSnapshot()
   group.persist('f')
   loseAll(group)
@@ -361,7 +362,7 @@ test('an empty voter that restarts with members that do not include it wakes its
   expect(statusOf(group, 'f').membership.version).toBe(3)
 })
 
-test('a leader of priority 0 that is preempted in vain asks again without five timeouts', () => {
+test('a leader of priority 0 that is preempted looks for the new leader without delay', () => {
   const r = leader({ paxos: { priority: 0, hibernateAfterMs: 0 } })
   r.from('b', { type: 'nack', config: 1, ballot: 2 * r.status.epoch })
   r.until(200)

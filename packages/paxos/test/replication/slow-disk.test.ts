@@ -1,4 +1,5 @@
-// Slow or full disks: the entries that wait for one are limited, and a stalled leader does not stop the others.
+// Slow or full disks. The number of entries that wait to be written is limited, and a stalled leader does
+// not stop the group.
 import type { Limits, NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -50,7 +51,7 @@ function watchLongestWrite(group: Group): () => number {
   return () => longest
 }
 
-test('a voter that reaches only a follower stops fetching until its disk has written', () => {
+test('a voter fetches entries from a follower no faster than its own disk writes', () => {
   const group = started()
   group.partition(['a', 'b'], ['b', 'c'])
   // The leader stays although b has the better connections.
@@ -65,7 +66,7 @@ test('a voter that reaches only a follower stops fetching until its disk has wri
   expect(group.replica('c').appliedIndex).toBe(ENTRIES)
 })
 
-test('a new leader repairs a log no faster than it is written', () => {
+test("a new leader repairs a follower's log no faster than the follower's disk writes", () => {
   const group = started()
   group.partition(['a', 'b'], ['c'])
   write(group)
@@ -81,7 +82,7 @@ test('a new leader repairs a log no faster than it is written', () => {
   expect(group.replica('c').appliedIndex).toBe(ENTRIES)
 })
 
-test('a log that ends after its decided index is repaired in writes of one message', () => {
+test('a follower with undecided entries is repaired by disk writes of at most one message each', () => {
   const group = started()
   group.propose('a', Uint8Array.of(1))
   group.stabilize()
@@ -98,7 +99,10 @@ test('a log that ends after its decided index is repaired in writes of one messa
   expect(longest()).toBe(1)
 })
 
-test.each(['a', 'c'])('a restart after fast writes causes no long write when %s leads', (id) => {
+test.each([
+  ['the former leader is elected again', 'a'],
+  ['a lagging voter is elected', 'c'],
+])('a restart after fast writes causes no oversized disk write if %s', (_what, id) => {
   const group = started()
   group.crash('c')
   // No time passes, so none makes `a` store its decided index.
@@ -119,7 +123,7 @@ test.each(['a', 'c'])('a restart after fast writes causes no long write when %s 
 })
 
 test.each([2, ENTRIES])(
-  'undecided entries do not pile up over leaderships, with %i in memory',
+  'undecided entries do not accumulate over repeated elections, with %i entries in memory',
   (inMemory) => {
     const undecidedMax = 8
     const group = started({
@@ -148,7 +152,7 @@ test.each([2, ENTRIES])(
   },
 )
 
-test('a proposer adopts a log no faster than it is written', () => {
+test('a proposer fetches an adopted log no faster than its own disk writes', () => {
   const group = started()
   group.partition(['a', 'b'], ['c'])
   write(group)
@@ -166,7 +170,7 @@ test('a proposer adopts a log no faster than it is written', () => {
   expect(group.leader()).toBe('c')
 })
 
-test('a leader whose disk stalls asks again for a lost promise, and lets another voter lead', () => {
+test("followers still decide an entry if the leader's disk stalls and a promise is lost", () => {
   const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
   group.partition(['a', 'b'], ['c'])
   group.campaign('a')
@@ -187,7 +191,7 @@ test('a leader whose disk stalls asks again for a lost promise, and lets another
   expect(disks).toContain(group.leader())
 })
 
-test('a leader whose disk stalls gives a voter the stop-sign that it missed', () => {
+test('a leader whose disk stalls still sends a missed stop-sign to a follower', () => {
   const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
   group.campaign('a')
   live(group, 200)
@@ -204,7 +208,7 @@ test('a leader whose disk stalls gives a voter the stop-sign that it missed', ()
   expect(statusOf(group, 'c').membership.version).toBe(2)
 })
 
-test('decided entries do not overtake the prepare of a transfer', () => {
+test('a leadership transfer succeeds even if a peer requests entries from the target during phase 1', () => {
   const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
   group.campaign('a')
   live(group, 300)

@@ -1,4 +1,4 @@
-// A replica that fetches decided entries over a line on which one message takes longer than the wait for it.
+// A replica that fetches decided entries over a link so slow that one message takes longer than the retry delay.
 import type { NodeId } from '@quorate/core'
 import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -53,7 +53,7 @@ function liveBehindLine(group: Group, slow: NodeId, ms: number, entryMs: number 
   }
 }
 
-test('a damaged log is repaired in less than twice the time that its entries take', () => {
+test('a damaged log is repaired in less than twice the transmission time of its entries', () => {
   const group = filled()
   group.damage('c', 1)
   group.restart('c')
@@ -61,7 +61,7 @@ test('a damaged log is repaired in less than twice the time that its entries tak
   expect(group.replica('c').appliedIndex).toBe(ENTRIES)
 })
 
-test('a new learner gets the log in less than three times the time that its entries take', () => {
+test('a new learner gets the log in less than three times the transmission time of its entries', () => {
   const group = filled()
   group.join('d')
   group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['d'] })
@@ -69,7 +69,7 @@ test('a new learner gets the log in less than three times the time that its entr
   expect(group.replica('d').appliedIndex).toBe(ENTRIES + 1)
 })
 
-test('a voter that lacks an entry which takes longer than an election lets the other one lead', () => {
+test('a voter catches up even if its missing entry takes longer to transmit than an election timeout', () => {
   const group = filled()
   group.propose('a', Uint8Array.of(0))
   pass(group, ['a', 'b'], { held: ['accepted'] })
@@ -80,7 +80,7 @@ test('a voter that lacks an entry which takes longer than an election lets the o
 })
 
 test.each([400, 700])(
-  'voters soon elect a leader where one has to fetch undecided entries of %i ms each',
+  'voters elect a leader even if each undecided entry takes %i ms to transmit',
   (entryMs) => {
     const group = filled()
     for (let n = 0; n < 6; n++) group.propose('a', Uint8Array.of(n))
@@ -100,7 +100,7 @@ function lacking(): [Recorded, PaxosMessage] {
   return [r, promise(r.status.epoch, { accepted: b1, length: 1, entries: entriesOf(1, b1) })]
 }
 
-test('entries that come after the end of an attempt put the next one off', () => {
+test('a voter postpones its next campaign when a late promise with entries arrives', () => {
   const [r, longer] = lacking()
   r.until(1_200)
   r.clear().from('b', longer)
@@ -108,7 +108,7 @@ test('entries that come after the end of an attempt put the next one off', () =>
   expect(r.times('ask', 'b')).toEqual([3_000])
 })
 
-test('the entries of a promise are adopted although a repeated one has none', () => {
+test('a proposer adopts the entries in a promise even if a repeated promise omits the entries', () => {
   const [r, longer] = lacking()
   const { epoch } = r.status
   r.from('b', longer)
@@ -124,21 +124,21 @@ function requests(r: Recorded, ms: number): number[] {
   return r.times('pull', 'c')
 }
 
-test('the wait for an answer doubles, and is short again on a new connection', () => {
+test('the fetch retry delay doubles with each retry until a new connection resets it', () => {
   const r = new Recorded()
   expect(requests(r, 2_400)).toEqual([0, 300, 900, 2_100])
   r.step({ type: 'peerReachable', peer: 'c' })
   expect(requests(r, 1_000)).toEqual([0, 600])
 })
 
-test('the wait is short again after a quick answer', () => {
+test('the fetch retry delay is reset by a quick response', () => {
   const r = new Recorded({ members: { voters: ['a', 'c'] } })
   requests(r, 2_400)
   for (const prev of [0, 1]) r.from('c', pulled(b1, prev, 3, entriesOf(prev + 1, b1)))
   expect(requests(r, 1_000)).toEqual([300, 900])
 })
 
-test('a second answer to a repeated request causes no further request', () => {
+test('a duplicate response to a retried request causes no further request', () => {
   const r = new Recorded()
   requests(r, 400)
   const first = pulled(b1, 0, 2, entriesOf(1, b1))
@@ -156,7 +156,7 @@ test('a replica stops fetching once its leader sends entries', () => {
   expect([r.status.commitIndex, r.sent('pull')]).toEqual([2, []])
 })
 
-test('one lost message to a voter that has lost its disk repeats the later ones once', () => {
+test('a voter with a replaced disk is resent entries only once after a lost message', () => {
   const group = filled()
   group.loseDisk('c')
   group.restart('c')
@@ -186,7 +186,7 @@ function withLateLearner(voters: readonly NodeId[]): Group {
   return group
 }
 
-test('a learner whose heartbeats wait behind an entry does not fetch a copy of it', () => {
+test('a learner whose heartbeats wait behind an entry on a slow link does not also fetch that entry from another peer', () => {
   const group = withLateLearner(['a', 'b', 'c'])
   // Each host has its own connection to `l`, and all of them share its line.
   for (let passed = 0; passed < ENTRY_MS; passed += 50) {
@@ -197,7 +197,7 @@ test('a learner whose heartbeats wait behind an entry does not fetch a copy of i
   expect(group.matching({ to: 'l', where: ({ type }) => type === 'pulled' })).toEqual([])
 })
 
-test('a learner fetches from a voter that has lost the leader too', () => {
+test('a learner fetches entries from a voter even if that voter has also lost its leader', () => {
   const group = withLateLearner(['a', 'b'])
   group.crash('a')
   loseAll(group)

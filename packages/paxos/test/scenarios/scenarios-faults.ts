@@ -1,5 +1,5 @@
-// Damaged disks, lost promises and changes of members that meet at a bad moment, step by step over a whole
-// group. The cluster checks what is applied and read, and throws where replicas differ.
+// Damaged disks, lost promises and membership changes with unlucky timing, in a whole group. The simulated cluster
+// checks applied entries and reads, and throws if replicas differ.
 import type { ConsensusFactory, LogIndex, NodeId } from '@quorate/core'
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -58,7 +58,7 @@ function withKeptState(
 }
 
 export const faultScenarios: Readonly<Record<string, Scenario>> = {
-  'two voters go on where one cannot read an entry that the other never got'(context) {
+  'two voters go on deciding after the only copy of an undecided entry is lost'(context) {
     const unreadable = new Map<NodeId, LogIndex>()
     const group = groupOf(context, ['a', 'b'], withUnreadable(paxos(awake), unreadable))
     elect(group, 'b')
@@ -77,7 +77,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').appliedIndex).toBe(2)
   },
 
-  'what was decided outlives damage in the logs of two voters of five'(context) {
+  'decided entries survive damage in the logs of two voters out of five'(context) {
     const unreadable = new Map<NodeId, LogIndex>()
     const voters = ['a', 'b', 'c', 'd', 'e']
     const group = groupOf(context, voters, withUnreadable(paxos(awake), unreadable))
@@ -110,9 +110,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica(leader).appliedIndex).toBeGreaterThan(3)
   },
 
-  'entries that a voter could not read are no part of the log that a later leader gives it'(
-    context,
-  ) {
+  'a decided entry is never replaced by a damaged entry that a new leader had discarded'(context) {
     for (const readable of [true, false]) {
       const unreadable = new Map<NodeId, LogIndex>()
       const voters = ['a', 'b', 'c', 'd', 'e']
@@ -152,9 +150,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a replica that has applied what a ballot decided promises no smaller one after a crash'(
-    context,
-  ) {
+  'a replica that applied a decided entry promises no smaller ballot after a crash'(context) {
     // All but b prepare without asking first, which only keeps proposers from duelling.
     const hasty = explorablePaxos(awake, false)
     const mixed: ConsensusFactory<PaxosMessage> = {
@@ -241,7 +237,9 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').appliedIndex).toBe(group.history.length)
   },
 
-  'a leader that removed itself learns that it did, though another change came between'(context) {
+  'a leader that removed itself learns that the removal succeeded, even after a later membership change'(
+    context,
+  ) {
     const group = groupOf(context, ['a', 'b', 'c'])
     elect(group, 'a')
     const removal = group.changeMembership('a', { voters: ['b', 'c'] })
@@ -264,7 +262,9 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(removal).state).toBe('done')
   },
 
-  'a change to the members that there are is complete only where they still are'(context) {
+  'a membership change that requests the current members fails if the leader was deposed without noticing'(
+    context,
+  ) {
     const all = { voters: ['a', 'b', 'c', 'd'] }
     const group = groupOf(context, all.voters, paxos({ hibernateAfterMs: 500 }))
     elect(group, 'a')
@@ -288,7 +288,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(call)).toBe('UNAVAILABLE')
   },
 
-  'a leader whose group sleeps transfers leadership'(context) {
+  'the leader of a hibernating group can transfer leadership'(context) {
     for (const to of ['b', undefined]) {
       const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs: 500 }))
       elect(group, 'a')
@@ -301,7 +301,9 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a member that needs a snapshot gets a later one where that of the leader is lost'(context) {
+  'a member that needs a snapshot gets a newer one if the leader has lost its snapshot file'(
+    context,
+  ) {
     const group = groupOf(context, ['a', 'b', 'c'])
     elect(group, 'a')
     group.propose('a', encodeUtf8('x'))
@@ -317,7 +319,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.history.length)
   },
 
-  'a quorum read does not wait for what a deposed leader alone has in its log'(context) {
+  'a quorum read does not wait for undecided entries that only a deposed leader has'(context) {
     const group = groupOf(context, ['a', 'b', 'c'], paxos({ ...awake, quorumReads: true }))
     elect(group, 'a')
     // a keeps five entries for itself, and is replaced.
@@ -339,7 +341,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(read).state).toBe('done')
   },
 
-  'entries that a disk has lost are sent again without a write'(context) {
+  'entries that a disk has lost are sent again even if no client writes'(context) {
     for (const hibernateAfterMs of [0, 500]) {
       const unreadable = new Map<NodeId, LogIndex>()
       const consensus = withUnreadable(paxos({ hibernateAfterMs }), unreadable)
@@ -356,7 +358,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a leader whose group sleeps transfers leadership to a voter that lives'(context) {
+  'the leader of a hibernating group chooses a running voter for a leadership transfer'(context) {
     const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs: 500 }))
     elect(group, 'a')
     live(group, 5_000)
@@ -369,7 +371,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('c')
   },
 
-  'no read is answered from a state that is to be replaced'(context) {
+  'no read is answered from a state that a pending state transfer will replace'(context) {
     for (const quorumReads of [false, true]) {
       const group = groupOf(context, ['a', 'b', 'c'], paxos({ ...awake, quorumReads }))
       elect(group, 'a')
@@ -390,7 +392,9 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a replica that should not lead leads only where no other can'(context) {
+  'a replica on a draining host yields leadership to other voters despite its higher priority'(
+    context,
+  ) {
     const group = groupOf(context, ['a', 'b', 'c'], mixed(awake, { a: { priority: 5 } }))
     elect(group, 'a')
     group.replica('a').running.avoidLeading?.(true)
@@ -416,7 +420,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
-  'a group of two goes on with the one whose disk was replaced, one after the other'(context) {
+  'a group of two goes on deciding when its disks are replaced one after the other'(context) {
     for (const down of [0, 5_000]) {
       const group = groupOf(context, ['a', 'b'])
       elect(group, 'a')
@@ -445,7 +449,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'an idle group outlives that its disks are replaced one after the other'(context) {
+  'an idle group keeps its entries when all its disks are replaced one after the other'(context) {
     for (const hibernateAfterMs of [0, 500]) {
       const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs }))
       elect(group, 'a')
@@ -468,7 +472,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a replica made anew in a group that sleeps asks to be heard, though no connection was lost'(
+  'a replica that has lost its disk wakes its hibernating group even if no connection was lost'(
     context,
   ) {
     for (const asked of ['a', 'b']) {
@@ -486,7 +490,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter that has lost its disk counts again, though another has failed before it could'(
+  'a voter regains its vote after a disk loss even if another recovering voter has crashed'(
     context,
   ) {
     const group = groupOf(context, ['a', 'b', 'c', 'd', 'e'])
@@ -517,7 +521,9 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(removal).state).toBe('done')
   },
 
-  'a member that lost its disk asks again until it knows that it is one'({ tracer }) {
+  'a member that lost its disk asks again for entries until it learns of its own membership'({
+    tracer,
+  }) {
     const group: Group = new CoreCluster<PaxosMessage>({
       consensus: paxos({ hibernateAfterMs: 500 }),
       members: { voters: ['a', 'b', 'c'] },
@@ -548,7 +554,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('d').appliedIndex).toBe(group.history.length)
   },
 
-  'a replica that is no member lets the group sleep'(context) {
+  'a replica that is not a member does not keep the group from hibernating'(context) {
     const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs: 500 }))
     group.join('d')
     elect(group, 'a')
@@ -567,7 +573,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a group of two takes a third member, or another, while one has lost its disk'(context) {
+  'a group of two can change its membership while one voter has lost its disk'(context) {
     for (const target of [
       { voters: ['a', 'b', 'c'] },
       { voters: ['a', 'c'] },

@@ -1,5 +1,5 @@
-// Leases, where a voter's word to its leader is easily forgotten: reads by a lease must see everything,
-// whatever else happens. The cluster checks every read that passes, and throws where one misses something.
+// Lease reads in situations where a voter could forget the lease that it granted. The simulated cluster checks
+// every completed read, and throws if a read misses a decided entry.
 import type { NodeId } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -126,11 +126,13 @@ function goOnWithoutA(group: Group): void {
 }
 
 export const leaseScenarios: Readonly<Record<string, Scenario>> = {
-  'a voter that learns of a larger ballot keeps its word to its leader'(context) {
+  'a voter that learns of a larger ballot still honours the lease that it granted'(context) {
     goOnWithoutA(learnUnderLease(context))
   },
 
-  'a voter that learns of a larger ballot and starts again keeps its word'(context) {
+  'a voter that learns of a larger ballot and then restarts still honours the lease that it granted'(
+    context,
+  ) {
     const group = learnUnderLease(context)
     const { epoch } = statusOf(group, 'c')
     for (const flight of group.matching({ from: 'b', to: 'c' })) group.deliver(flight)
@@ -145,7 +147,7 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     goOnWithoutA(group)
   },
 
-  'a voter that starts again keeps its word, though its disk did not know of the configuration yet'(
+  'a restarted voter honours a lease granted before the new configuration reached its disk'(
     context,
   ) {
     const group = groupOf(context, ['a', 'b', 'c'])
@@ -158,7 +160,9 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     crashUnderLease(group)
   },
 
-  'a voter that starts again keeps its word, though its disk held nothing yet'(context) {
+  'a restarted voter honours a lease that it granted before its first disk write completed'(
+    context,
+  ) {
     const group = groupOf(context, ['a', 'b', 'c'])
     group.campaign('a')
     pass(group, ['a', 'b', 'c'], { disks: ['a', 'c'] })
@@ -166,7 +170,9 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     crashUnderLease(group)
   },
 
-  'a voter that has learned again what its disk lost keeps its word, itself included'(context) {
+  'a voter that has recovered damaged entries does not campaign during a lease granted before its restart'(
+    context,
+  ) {
     const lost = { id: 'c', first: 2, last: 11 }
     // b prepares nothing by itself, so that it does not get ahead of c.
     const consensus = withDamage(mixed({}, { b: { priority: 0 } }), lost)
@@ -188,7 +194,9 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     readsByLease(group, 'a')
   },
 
-  'what a removed leader asked for late does not set the lease of its successor aside'(context) {
+  'a delayed takeOver request from a removed leader does not override the lease of its successor'(
+    context,
+  ) {
     const group = groupOf(context, ['a', 'b', 'c', 'd'])
     elect(group, 'a')
     // a removes itself. The link from a to b is slow; c and d go on, and one of them leads.
@@ -211,7 +219,7 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     readsByLease(group, leader)
   },
 
-  'a request to take over that comes late does not set the lease of a later ballot aside'(context) {
+  'a delayed takeOver request does not override the lease of a later ballot'(context) {
     const group = groupOf(context, ['a', 'b', 'c'])
     elect(group, 'a')
     const { epoch } = statusOf(group, 'a')
@@ -238,7 +246,9 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     readsByLease(group, leader)
   },
 
-  'a transfer sets the lease aside that the leader gave up for it'(context) {
+  'a leadership transfer completes without waiting for the lease of the old leader to expire'(
+    context,
+  ) {
     const group = groupOf(context, ['a', 'b', 'c'])
     elect(group, 'a')
     live(group, 300)
@@ -251,7 +261,7 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     loseAll(group)
   },
 
-  'a leader whose every tick is late resigns once no voter answers it'(context) {
+  'a leader whose timers always fire late resigns once no voter responds'(context) {
     for (const lateMs of [150, 450, 5_000]) {
       for (const everySecond of [false, true]) {
         const group = groupOf(context, ['a', 'b', 'c'])
@@ -270,7 +280,7 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a leader whose every tick is late goes on while voters answer it'(context) {
+  'a leader whose timers always fire late keeps leading while voters respond'(context) {
     const group = groupOf(context, ['a', 'b', 'c'])
     elect(group, 'a')
     const replica = group.replica('a')

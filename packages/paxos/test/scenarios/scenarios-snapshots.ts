@@ -1,5 +1,5 @@
-// A voter that could lead only with a snapshot, which takes long to come: others that need none lead meanwhile,
-// whatever they or their hosts were doing when it asked them.
+// The preferred voter needs a slow snapshot transfer before it can lead. A voter that needs no snapshot must be elected
+// in the meantime.
 import type { NodeId } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -60,13 +60,15 @@ const isCandidate = (group: Group) => (): boolean =>
   group.replica('c').running.status().role === 'candidate'
 
 export const snapshotScenarios: Readonly<Record<string, Scenario>> = {
-  'a group waits for no snapshot where the voter that has it never leads'(context) {
+  'an election bypasses a preferred voter awaiting a snapshot, even if an up-to-date voter has priority 0'(
+    context,
+  ) {
     const group = withoutLeader(context, ['a', 'b', 'c', 'd', 'e'], { b: { priority: 0 } })
     wait(group, 5_000, ['b', 'c', 'd', 'e'])
     expect(['d', 'e']).toContain(group.leader())
   },
 
-  'a group waits for no snapshot where the only voter that has it is to lead as a last resort'(
+  'an election bypasses a preferred voter awaiting a snapshot, even if the only up-to-date voter has priority 0'(
     context,
   ) {
     const group = withoutLeader(context, ['a', 'b', 'c'], { b: { priority: 0 } })
@@ -74,7 +76,7 @@ export const snapshotScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'a group waits for no snapshot where the host of the only voter that has it is to lead last'(
+  'an election bypasses a preferred voter awaiting a snapshot, even if the only up-to-date voter is draining'(
     context,
   ) {
     const group = withoutLeader(context, ['a', 'b', 'c'])
@@ -84,7 +86,7 @@ export const snapshotScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'a group waits for no snapshot where the voter that has it could not lead when it was asked'(
+  'an election bypasses a preferred voter awaiting a snapshot, even if the up-to-date voter just stopped draining'(
     context,
   ) {
     const group = withoutLeader(context, ['a', 'b', 'c'])
@@ -96,7 +98,9 @@ export const snapshotScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'a group waits for no snapshot where the voter whose log is adopted fails'(context) {
+  'an election bypasses a preferred voter awaiting a snapshot, even if the voter whose log is adopted fails'(
+    context,
+  ) {
     const group = withoutLeader(context, ['a', 'b', 'c', 'd', 'e'])
     wait(group, 5_000, ['b', 'c', 'd', 'e'], isCandidate(group), { held: ['pull'] })
     const [pull] = group.matching({ from: 'c', where: ({ type }) => type === 'pull' })

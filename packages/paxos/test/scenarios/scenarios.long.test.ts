@@ -1,4 +1,4 @@
-// What a group does over time, scenario by scenario.
+// Runs each whole-group scenario as a test of its own.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { scenarios } from './scenarios.ts'

@@ -1,5 +1,5 @@
-// What a transcript shows badly, because it is about time, size or options: each a function over a
-// whole group, so that tests of behaviour and of coverage run the same.
+// Whole-group scenarios about time, size and options, which transcripts show badly. Both the behaviour tests
+// and the coverage test run them.
 import type { Limits, MembershipTarget, NodeId } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -67,9 +67,7 @@ const sleepy: GroupOptions = { paxos: { hibernateAfterMs: 500 } }
 const awake: PaxosOptions = { hibernateAfterMs: 0 }
 
 const sleeping: Readonly<Record<string, Scenario>> = {
-  'an idle group sleeps, wakes for a write and a read, and elects when its leader has died'(
-    context,
-  ) {
+  'an idle group hibernates until a write, a read or a leader crash wakes it'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -94,7 +92,9 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'z')
   },
 
-  'a write at a follower has a leader elected where that of a sleeping group has died'(context) {
+  'a write at a follower triggers an election if the leader of a hibernating group has crashed'(
+    context,
+  ) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -114,7 +114,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'z')
   },
 
-  'a leader that sleeps holds the others for there, whatever happens meanwhile'(context) {
+  'a hibernating leader reports all its peers as active, even after a lost connection'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -126,7 +126,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     expect(peers.map(({ active }) => active)).toEqual([true, true])
   },
 
-  'a group does not sleep before every member knows what is decided'(context) {
+  'a group does not hibernate until every member has all decided entries'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     group.partition(['a', 'b'], ['c'])
@@ -139,7 +139,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(1)
   },
 
-  'a voter that starts again in a group that sleeps finds its leader and leaves it in office'(
+  'a voter that restarts in a hibernating group finds the leader without starting an election'(
     context,
   ) {
     const group = groupOf(context, abc, sleepy)
@@ -155,7 +155,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     expectAsleep(group)
   },
 
-  'a voter that never leads by itself finds its leader too'(context) {
+  'a voter of priority 0 that restarts in a hibernating group finds the leader'(context) {
     const group = groupOf(context, abc, {
       ...sleepy,
       own: { c: { priority: 0, hibernateAfterMs: 500 } },
@@ -171,7 +171,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     expectAsleep(group)
   },
 
-  'a learner that starts again in a group that sleeps finds its leader'(context) {
+  'a learner that restarts in a hibernating group finds the leader'(context) {
     const group = groupOf(context, withLearner, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -187,7 +187,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     expectAsleep(group)
   },
 
-  'a learner that starts again when the leader of a sleeping group has died has one elected'(
+  'a restarting learner triggers an election if the leader of a hibernating group has crashed'(
     context,
   ) {
     const group = groupOf(context, withLearner, sleepy)
@@ -208,7 +208,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
 }
 
 const preferring: Readonly<Record<string, Scenario>> = {
-  'leadership moves to the voter of highest priority, and stays'(context) {
+  'leadership moves to the voter with the highest priority and stays there'(context) {
     const group = groupOf(context, abc, { own: { b: { priority: 2 }, c: { priority: 5 } } })
     group.crash('c')
     live(group, 3_000)
@@ -221,7 +221,7 @@ const preferring: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').running.status().epoch).toBe(epoch)
   },
 
-  'a voter of priority 0 leads where the one that should has lost its disk, until that counts'(
+  'voters of priority 0 let the highest-priority voter lead again after it loses its disk'(
     context,
   ) {
     for (const paxos of [awake, {}]) {
@@ -240,7 +240,9 @@ const preferring: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter of priority 0 waits for others, and takes over when asked'(context) {
+  'a voter of priority 0 leaves an election to a voter with a higher priority, but can become leader by a transfer'(
+    context,
+  ) {
     const own = { a: { priority: 0 }, b: { priority: 0 } }
     const group = groupOf(context, abc, { own })
     live(group, 3_000)
@@ -251,7 +253,7 @@ const preferring: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
-  'a voter that needs a snapshot to lead leaves that to the one that has it'(context) {
+  'a voter that needs a snapshot to lead lets an up-to-date voter be elected first'(context) {
     const group = groupOf(context, abc, {
       paxos: awake,
       own: { a: { priority: 9 }, c: { priority: 5 } },
@@ -275,7 +277,7 @@ const preferring: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('c')
   },
 
-  'the first to miss the leader leaves one round to a neighbour of higher priority'(context) {
+  'a voter briefly delays its campaign if a peer with a higher priority responds'(context) {
     const group = groupOf(context, abc, { own: { c: { priority: 5 } } })
     group.campaign('a')
     group.stabilize(['a', 'b', 'c'])
@@ -300,7 +302,7 @@ function grown(context: ScenarioContext, count: number): Group {
 }
 
 const growing: Readonly<Record<string, Scenario>> = {
-  'a new member fetches entries from several donors at once'(context) {
+  'a new member fetches entries from several peers at once'(context) {
     const group = grown(context, 60)
     group.join('d')
     group.changeMembership('a', { voters: ['a', 'b', 'c', 'd'] })
@@ -320,7 +322,7 @@ const growing: Readonly<Record<string, Scenario>> = {
     for (const id of ['a', 'b', 'c']) expect(gave.get(id)).toBeGreaterThan(5)
   },
 
-  'a donor that is silent holds a new member up only once'(context) {
+  'a new member sends at most two fetch requests to a peer that does not respond'(context) {
     const group = grown(context, 60)
     group.cut('d', 'b')
     group.join('d')
@@ -335,7 +337,7 @@ const growing: Readonly<Record<string, Scenario>> = {
     expect(asked).toBeLessThanOrEqual(2)
   },
 
-  'a donor that has compacted its log does not keep others from giving entries'(context) {
+  'a new member needs no snapshot if only one of its peers has compacted its log'(context) {
     const group = grown(context, 60)
     group.snapshot('b')
     group.join('d')
@@ -345,7 +347,7 @@ const growing: Readonly<Record<string, Scenario>> = {
     expect(group.replica('d').durable.snapshot).toBeUndefined()
   },
 
-  'a change whose new voters do not come is given up, and nothing has happened'(context) {
+  'a membership change fails with UNAVAILABLE if its new voter never responds'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     const call = group.changeMembership('a', { voters: ['a', 'b', 'x'] })
@@ -355,9 +357,7 @@ const growing: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'x')
   },
 
-  'no configuration begins after so many of its new members have failed that it has no quorum'(
-    context,
-  ) {
+  'a membership change waits until a quorum of the new voters is running'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     group.join('d')
@@ -375,7 +375,7 @@ const growing: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'y')
   },
 
-  'a member is not removed while the others are too few, and the group goes on'(context) {
+  'a member is not removed while the remaining running voters would form no quorum'(context) {
     // The leader has just been elected, or its group slept, or it has missed c.
     for (const since of ['election', 'sleep', 'long']) {
       const group = groupOf(context, abc, since === 'sleep' ? sleepy : {})
@@ -398,7 +398,7 @@ const growing: Readonly<Record<string, Scenario>> = {
 }
 
 const refilling: Readonly<Record<string, Scenario>> = {
-  'a follower is refilled from a snapshot, whatever its log holds'(context) {
+  'a state transfer restores a follower from a snapshot even if its log is complete'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     for (let n = 0; n < 5; n++) put(group, 'a', `${n}`)
@@ -412,7 +412,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(7)
   },
 
-  'a follower that waits to be refilled accepts and promises as before, and applies nothing'(
+  'a follower that waits for a state transfer still accepts entries, but does not apply them'(
     context,
   ) {
     const group = groupOf(context, abc)
@@ -438,7 +438,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a refill goes on under another leader'(context) {
+  'a state transfer completes under a new leader after the old leader crashes'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -451,7 +451,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a refill that no peer can give ends, and the replica goes on with what it has'(context) {
+  'a state transfer fails with UNAVAILABLE if no peer is running'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -466,7 +466,9 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(2)
   },
 
-  'a leader is not refilled, nor a replica twice at once'(context) {
+  'a state transfer is refused with CONFLICT at a leader, or while another state transfer is pending'(
+    context,
+  ) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     expect(group.rejection(group.refill('a'))).toBe('CONFLICT')
@@ -475,7 +477,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(group.refill('c'))).toBe('CONFLICT')
   },
 
-  'the snapshot of a state that is to be replaced is given to no peer'(context) {
+  'a replica that waits for a state transfer does not store a snapshot of its old state'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -488,7 +490,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
 }
 
 const losing: Readonly<Record<string, Scenario>> = {
-  'a voter that lost its disk is not talked into a configuration in which it had accepted something'(
+  'a voter that has lost its disk cannot elect a lagging peer by voting twice in one configuration'(
     context,
   ) {
     const group = groupOf(context, abc)
@@ -539,7 +541,7 @@ function damageMany(group: Group, lost: Damage): void {
 }
 
 const relearning: Readonly<Record<string, Scenario>> = {
-  'decided entries that a disk has lost are all fetched at once, and its replica counts again'(
+  'a replica that refetches its damaged decided entries votes again without a membership change'(
     context,
   ) {
     const lost = { id: 'b', first: 5, last: 51 }
@@ -559,7 +561,7 @@ const relearning: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'with b alone')
   },
 
-  'what a disk has lost in a group that sleeps is fetched, and the group sleeps again'(context) {
+  'a replica refetches its damaged decided entries even in a hibernating group'(context) {
     const lost = { id: 'b', first: 2, last: 51 }
     const group = groupOf(context, abc, { ...sleepy, damage: lost })
     damageMany(group, lost)
@@ -569,7 +571,7 @@ const relearning: Readonly<Record<string, Scenario>> = {
     expect(renewals(group)).toBe(0)
   },
 
-  'a replica that has lost decided entries is silent while no peer can bring them, and leads afterwards'(
+  'a replica with damaged decided entries can lead only after fetching those entries again'(
     context,
   ) {
     const lost = { id: 'b', first: 2, last: 51 }

@@ -1,4 +1,4 @@
-// Many seeds of chaos, in groups of different shapes. A failure prints its seed; running with
+// Random faults with many seeds, in groups of different shapes. A failure prints its seed;
 // PAXOS_SEED repeats one, PAXOS_SEEDS makes more of them.
 import { firstFailure } from '@quorate/test-support/sim/chaos'
 import { describe, expect, test } from 'vitest'
@@ -10,6 +10,6 @@ function expectAll(options: Omit<ChaosOptions, 'seed' | 'steps'>): void {
   expect(failure).toBeUndefined()
 }
 
-describe('every promise holds, and the group works again afterwards', () => {
+describe('a group stays safe under random faults and recovers afterwards, with', () => {
   test.each(Object.entries(chaosGroups))('%s', (_name, options) => expectAll(options))
 })

@@ -22,16 +22,16 @@ const wiped = { wipes: true, commitQuorum: withoutOne }
 /** The shapes of groups that go through chaos. */
 export const chaosGroups: Readonly<Record<string, Omit<ChaosOptions, 'seed' | 'steps'>>> = {
   'three voters': {},
-  'reads that ask a quorum': { paxos: { quorumReads: true } },
+  'leaderless quorum reads': { paxos: { quorumReads: true } },
   'five voters': { members: { voters: ['a', 'b', 'c', 'd', 'e'] } },
   'two voters that lose their disks': { members: { voters: ['a', 'b'] }, ...wiped },
   'three voters that lose their disks': wiped,
-  'members that change and lose their disks': { changes: true, ...wiped },
-  'members that change': { changes: true },
-  'tight limits': { limits: tight },
-  'tight limits, and members that change': { limits: tight, changes: true },
-  'a group that sleeps when idle': { paxos: { hibernateAfterMs: 300 }, idle: true },
-  'a group that sleeps, and members that change': {
+  'membership changes and lost disks': { changes: true, ...wiped },
+  'membership changes': { changes: true },
+  'small size limits': { limits: tight },
+  'small size limits and membership changes': { limits: tight, changes: true },
+  'hibernation when idle': { paxos: { hibernateAfterMs: 300 }, idle: true },
+  'hibernation and membership changes': {
     paxos: { hibernateAfterMs: 300 },
     idle: true,
     changes: true,
@@ -39,7 +39,7 @@ export const chaosGroups: Readonly<Record<string, Omit<ChaosOptions, 'seed' | 's
   'priorities and leadership transfer': {
     consensus: mixed({}, { a: { priority: 1 }, b: { priority: 3 }, c: { priority: 0 } }),
   },
-  'five voters of which two accept and four promise': {
+  'five voters, an accept quorum of two and a prepare quorum of four': {
     members: { voters: ['a', 'b', 'c', 'd', 'e'] },
     paxos: { quorums: { prepare: 4, accept: 2 } },
     commitQuorum: () => 2,

@@ -1,4 +1,4 @@
-// A whole group on the simulator's synchronous cluster: what a user of the package relies on.
+// Runs the shared whole-group test suite against Paxos on the synchronous cluster of the simulator.
 import { groupSuite } from '@quorate/test-support/sim/group-suite'
 import { paxos } from '../../src/index.ts'
 

@@ -1,5 +1,5 @@
-// What is explored in full: every order of deliveries, losses, writes, crashes and timeouts within
-// bounds, from several starting points. A message that is never delivered is one that was lost.
+// Starting states for bounded model checking, which tries every order of deliveries, losses, writes, crashes and
+// timeouts. A message that is never delivered counts as lost.
 import type { CoreCluster } from '@quorate/sim'
 import type { Exploration } from '@quorate/test-support/sim/exploration'
 import { compactWithoutC, quietGroup } from '@quorate/test-support/sim/exploration'
@@ -77,42 +77,42 @@ function damaged(group: Group): void {
 
 export const duels: readonly Exploration<PaxosMessage>[] = [
   {
-    name: 'a first ballot and a proposal',
+    name: 'the first election and one proposal are safe in every order of events',
     options: { ...base, timeouts: 1, proposals: 1 },
   },
   {
-    name: 'two proposers',
+    name: 'two competing proposers are safe in every order of events',
     options: { ...base, timeouts: 2, proposals: 1 },
   },
   {
-    name: 'three ballots, with disks that answer at once',
+    name: 'three competing ballots with instant disk writes are safe in every order of events',
     options: { ...base, timeouts: 3, proposals: 2, persistAtOnce: true },
   },
   {
-    name: 'two proposers and a crash at any moment',
+    name: 'a crash during two competing campaigns is safe in every order of events',
     options: { ...base, timeouts: 2, proposals: 1, crashes: 1 },
   },
   {
-    name: 'ballots over logs that differ',
+    name: 'elections among voters with diverged logs are safe in every order of events',
     options: { ...base, prepare: diverged, timeouts: 3 },
   },
   {
-    name: 'ballots over logs that differ, with a crash and disks that answer at once',
+    name: 'a crash during elections among voters with diverged logs is safe in every order of events',
     options: { ...base, prepare: diverged, timeouts: 3, crashes: 1, persistAtOnce: true },
   },
   {
-    name: 'an election that asks first',
+    name: 'an election with a pre-election poll is safe in every order of events',
     options: { ...base, consensus: explorablePaxos(awake), timeouts: 2, proposals: 1 },
   },
 ]
 
 export const changes: readonly Exploration<PaxosMessage>[] = [
   {
-    name: 'a voter that lost its disk, and is told of its group by one that lags behind',
+    name: 'a voter that lost its disk breaks no safety guarantee when it learns the membership from a lagging peer',
     options: { ...base, prepare: lost, timeouts: 4, persistAtOnce: true },
   },
   {
-    name: 'a voter that has lost the beginning of the configuration in which it had voted',
+    name: 'a voter that has lost the stop-sign of its current configuration breaks no safety guarantee',
     options: {
       ...base,
       consensus: withDamage(base.consensus, ofB),
@@ -122,11 +122,11 @@ export const changes: readonly Exploration<PaxosMessage>[] = [
     },
   },
   {
-    name: 'a change of leader while an entry is on its way',
+    name: 'a leader change while an entry is in flight is safe in every order of events',
     options: { ...base, prepare: led, timeouts: 1, proposals: 1 },
   },
   {
-    name: 'a change of leader with a message that comes twice and a crash',
+    name: 'a leader change with a duplicated message and a crash is safe in every order of events',
     options: {
       ...base,
       prepare: led,
@@ -138,11 +138,11 @@ export const changes: readonly Exploration<PaxosMessage>[] = [
     },
   },
   {
-    name: 'a read while the leader changes',
+    name: 'a read during a leader change is safe in every order of events',
     options: { ...base, prepare: led, timeouts: 2, proposals: 1, reads: 1, persistAtOnce: true },
   },
   {
-    name: 'a stop-sign while the leader changes',
+    name: 'a membership change during a leader change is safe in every order of events',
     options: {
       ...base,
       prepare: led,
@@ -152,7 +152,7 @@ export const changes: readonly Exploration<PaxosMessage>[] = [
     },
   },
   {
-    name: 'a stop-sign that removes the leader, with a crash',
+    name: 'the removal of the leader, combined with a crash, is safe in every order of events',
     options: {
       ...base,
       prepare: led,
@@ -163,7 +163,7 @@ export const changes: readonly Exploration<PaxosMessage>[] = [
     },
   },
   {
-    name: 'a stop-sign that makes a learner a voter',
+    name: 'the promotion of a learner to a voter is safe in every order of events',
     options: {
       ...base,
       members: { voters: ['a', 'b'], learners: ['c'] },
@@ -175,7 +175,7 @@ export const changes: readonly Exploration<PaxosMessage>[] = [
     },
   },
   {
-    name: 'a snapshot fetched while the leader changes',
+    name: 'a snapshot fetch during a leader change is safe in every order of events',
     options: { ...base, prepare: behind, timeouts: 2, proposals: 1, persistAtOnce: true },
   },
 ]

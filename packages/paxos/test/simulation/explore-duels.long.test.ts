@@ -1,8 +1,10 @@
-// Every order of events around ballots: no promise breaks in any of them. PAXOS_STATES explores further.
+// Checks the safety guarantees in every order of events during elections. PAXOS_STATES explores further.
 import { exploreSafely } from '@quorate/test-support/sim/exploration'
 import { expect, test } from 'vitest'
 import { duels } from './explorations.ts'
 
-test.each(duels)('$name', { timeout: 300_000 }, ({ options }) => {
+const cases = duels.map(({ name, options }) => [name, options] as const)
+
+test.each(cases)('%s', { timeout: 300_000 }, (_name, options) => {
   expect(exploreSafely(options).states).toBeGreaterThan(1)
 })

@@ -1,5 +1,4 @@
-// One core under a test's hands, for odd cases by single steps: its time, and a disk that answers
-// when it is told to.
+// A single Raft core whose clock and disk the test controls.
 import type {
   ConsensusCore,
   ConsensusInit,

@@ -1,4 +1,4 @@
-// Odd cases of reads that wait: many at once.
+// Edge cases with many pending reads.
 import { expect } from 'vitest'
 import type { RaftState } from '../../src/state/state.ts'
 import { append, Bench } from './edge-bench.ts'
@@ -47,7 +47,7 @@ function looksAt(
 }
 
 export const readEdges: Readonly<Record<string, Scenario>> = {
-  'what a step costs does not grow with the reads that wait'(context) {
+  'the work per step does not grow with the number of pending reads'(context) {
     for (const place of places) {
       const [fewArrive, fewWait] = looksAt(context, 100, place)
       const [manyArrive, manyWait] = looksAt(context, 1_000, place)

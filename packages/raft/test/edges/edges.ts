@@ -1,4 +1,4 @@
-// Odd cases at one core, by single steps: what a network or a disk does once in a year.
+// Rare network and disk events, mostly applied step by step to a single Raft core.
 import type { Effects, NodeId } from '@quorate/core'
 import { encodeUtf8, membershipOf } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -13,7 +13,7 @@ import { elect, live, put } from '../scenarios/scenarios.ts'
 export const edges: Readonly<Record<string, Scenario>> = {
   ...readEdges,
 
-  'only what a message has verified is committed, whatever else the log holds'({ tracer }) {
+  "a follower commits only entries that are known to match the leader's log"({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1)))
     // The leader of term 2 has committed 3 entries of its own; of this log it has seen one.
@@ -23,7 +23,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ commitIndex: 2, lastIndex: 3 })
   },
 
-  'what no leader can have sent changes nothing'({ tracer }) {
+  'a follower ignores malformed entries and a commit index beyond its log'({ tracer }) {
     const bench = new Bench(tracer)
     const nonsense: AppendRequest[] = [
       append(1, [0, 0], entriesOf(2, 1)),
@@ -44,7 +44,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, commitIndex: 1 })
   },
 
-  'a second leader of one term is not believed, nor a message from itself'({ tracer }) {
+  'a replica ignores appends from itself and from a second leader of the same term'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1)))
     bench.from('c', append(1, [1, 1], [], 1))
@@ -56,7 +56,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(leader.core.status()).toMatchObject({ role: 'leader', commitIndex: 0 })
   },
 
-  'committed entries are never cut back, whatever a leader claims'({ tracer }) {
+  'a follower never truncates committed entries, even if a leader sends conflicting entries'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1), 2))
     const effects = bench.from('c', append(2, [0, 0], entriesOf(1, 2, 2, 2)))
@@ -64,7 +66,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ commitIndex: 2, lastIndex: 3 })
   },
 
-  'elected by others before its own vote is durable, it waits for its disk'({ tracer }) {
+  'a candidate with enough votes becomes leader only once its own vote is durable'({ tracer }) {
     const bench = new Bench(tracer, { preVote: false })
     bench.now = bench.core.wakeAt
     expect(bench.step({ type: 'tick' }).send).toHaveLength(0)
@@ -76,7 +78,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().role).toBe('leader')
   },
 
-  'terms and indexes are whole up to 53 bits'({ tracer }) {
+  'a replica handles terms as large as 2^52 without losing precision'({ tracer }) {
     const bench = new Bench(tracer)
     const term = 2 ** 52
     bench.from('b', append(term, [0, 0], entriesOf(1, term - 1)))
@@ -96,7 +98,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(persist?.append).toMatchObject([{ index: 2, epoch: term + 1 }])
   },
 
-  'one voter counts once'({ tracer }) {
+  'a candidate ignores repeated vote responses and votes from non-members'({ tracer }) {
     const bench = new Bench(tracer, { preVote: false })
     bench.now = bench.core.wakeAt
     bench.step({ type: 'tick' })
@@ -109,7 +111,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().role).toBe('candidate')
   },
 
-  'an acknowledgement of more than there is, or of a message never sent, is ignored'({ tracer }) {
+  'a leader ignores an acknowledgement from a non-member, or for entries that were never sent'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.lead()
     const reply = {
@@ -128,7 +132,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().commitIndex).toBe(1)
   },
 
-  'old entries that arrive after the leadership they were read for are dropped'({ tracer }) {
+  'a leader that steps down during a log read does not send the loaded entries'({ tracer }) {
     const bench = new Bench(tracer, {}, { logWindowBytesMax: 100 })
     bench.lead()
     const reply = {
@@ -169,9 +173,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(late.send).toHaveLength(0)
   },
 
-  'a follower that no longer has what it acknowledged is believed, and what it said before is not'({
-    tracer,
-  }) {
+  'a leader resets the match index of a follower that lost its log'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const reply = { type: 'appendReply', term: 1, hintTerm: 0, blank: 0 } as const
@@ -192,9 +194,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(matchOf('b')).toBe(3)
   },
 
-  'an acknowledgement that comes late, or of an earlier term, takes nothing back and adds nothing'({
-    tracer,
-  }) {
+  'a delayed or earlier-term acknowledgement does not change the match index'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const reply = { type: 'appendReply', ok: true, hint: 0, hintTerm: 0, blank: 0 } as const
@@ -208,7 +208,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(matches()).toEqual([2, 0])
   },
 
-  'a lease counts from when the round was sent, not from when it was answered'({ tracer }) {
+  'a leader lease starts when the heartbeat was sent, not when the response arrived'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     bench.from('b', {
@@ -241,7 +241,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'read', id: 2, mode: 'lease' }).reads).toEqual([])
   },
 
-  'one change of membership runs at a time, from appended to committed'({ tracer }) {
+  'a leader rejects a membership change until the previous one is committed'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const change = (id: number, voters: string[]): Effects<RaftMessage> =>
@@ -258,7 +258,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(change(4, ['a']).rejected).toEqual([])
   },
 
-  'a peer without its past confirms no leader and commits no entry'({ tracer }) {
+  'a voter that lost its disk counts for neither commits nor reads until the leader readmits it'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.lead()
     const reply = { type: 'appendReply', ok: true, hint: 0, hintTerm: 0 } as const
@@ -302,7 +304,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.from('c', { ...beat, round: 0, blank: 0 }).reads).toEqual([])
   },
 
-  'joint consensus is left only once it is committed itself'({ tracer }) {
+  'a leader leaves joint consensus only after the joint membership is committed'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const reply = { type: 'appendReply', ok: true, hint: 0, hintTerm: 0, blank: 0 } as const
@@ -326,7 +328,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.persisted().completed).toEqual([{ id: 2 }])
   },
 
-  'old entries that have been compacted meanwhile are offered as a snapshot'({ tracer }) {
+  "a leader offers a snapshot if a follower's missing entries are compacted during the log read"({
+    tracer,
+  }) {
     const bench = new Bench(tracer, {}, { logWindowBytesMax: 100 })
     bench.lead()
     const reply = {
@@ -355,7 +359,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(send.map(({ to, message }) => [to, message.type])).toEqual([['c', 'snapshotOffer']])
   },
 
-  'a snapshot of what is committed here is acknowledged with what is'({ tracer }) {
+  'a follower answers the offer of an outdated snapshot with its own commit index'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1), 2))
     const { sendAfterPersist, fetchSnapshot } = bench.from('b', {
@@ -369,7 +373,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(sendAfterPersist[0]?.message).toMatchObject({ type: 'appendReply', ok: true, index: 2 })
   },
 
-  'asked to campaign while it may not, a replica stays where it is'({ tracer }) {
+  'a learner ignores a timeoutNow message and does not campaign'({ tracer }) {
     const bench = new Bench(tracer, { hibernateAfterMs: 0 })
     const learner = membershipOf({ voters: ['b', 'c'], learners: ['a'] }, 2)
     const meta = { ...snapshotAt(5, 1), membership: learner }
@@ -380,7 +384,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.wakeAt).toBe(Number.POSITIVE_INFINITY)
   },
 
-  'a snapshot whose last entry is in the log is not fetched'({ tracer }) {
+  'a follower does not fetch a snapshot whose last entry is already in its log'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1)))
     const offer = bench.from('b', {
@@ -394,7 +398,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().commitIndex).toBe(2)
   },
 
-  'a snapshot being fetched is not given up for a newer one of the same leader'({ tracer }) {
+  'a follower continues its snapshot fetch when the same leader offers a newer snapshot'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     const offer = (from: NodeId, term: number, id: number, index: number): Effects<RaftMessage> =>
       bench.from(from, {
@@ -417,7 +423,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(sendAfterPersist[0]).toMatchObject({ to: 'c', message: { ok: true, id: 3, index: 7 } })
   },
 
-  'a fetched snapshot that the log has caught up with keeps what follows it'({ tracer }) {
+  'a follower that installs a snapshot matching its log keeps the entries after the snapshot'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1)))
     const wish = bench.from('b', {
@@ -436,7 +444,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ firstIndex: 4, lastIndex: 4 })
   },
 
-  'a fetched snapshot that entries have overtaken is left alone'({ tracer }) {
+  'a follower discards a fetched snapshot if its commit index has already passed the snapshot index'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     const snapshot = snapshotAt(2, 1)
     bench.from('b', { type: 'snapshotOffer', term: 1, id: 2, snapshot, others: [] })
@@ -446,9 +456,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(effects.install).toBeUndefined()
   },
 
-  "a snapshot older than the newest, or of what is not applied, is not made the group's"({
-    tracer,
-  }) {
+  'a replica does not store a snapshot that is outdated or ahead of the applied index'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1), 3))
     bench.persisted()
@@ -461,7 +469,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(take(1).persist).toBeUndefined()
   },
 
-  'entries read to be applied are not applied after a snapshot has replaced them'({ tracer }) {
+  'a follower does not apply entries from a log read if it has since installed a later snapshot'({
+    tracer,
+  }) {
     const bench = new Bench(tracer, {}, { logWindowBytesMax: 1, applyBytesMax: 1 })
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1)))
     bench.persisted()
@@ -491,9 +501,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(other.apply).toHaveLength(0)
   },
 
-  'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged'(
-    context,
-  ) {
+  'a voter with damaged entries refuses to vote for a candidate that lacks those entries'(context) {
     const group = damaged(context, [{ first: 3, last: 4 }])
     live(group, 6_000)
     // b lacks what only a and c hold; c does not hold it any more, and still does not elect b.
@@ -512,7 +520,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBeDefined()
   },
 
-  'where the last entry itself is damaged, its term is taken to be the latest seen'(context) {
+  'a voter whose last entry is damaged refuses to vote for a candidate with a shorter log'(
+    context,
+  ) {
     const group = damaged(context, [{ first: 5, last: 6 }])
     live(group, 6_000)
     expect(group.leader()).toBeUndefined()

@@ -1,4 +1,4 @@
-// Partial connectivity, one pattern after the other.
+// Runs each scenario in which only some links between the members work.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { connectivity } from '../support/connectivity.ts'

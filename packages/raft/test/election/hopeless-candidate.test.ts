@@ -27,20 +27,26 @@ function expectLeader(group: Group): void {
   expect(group.leader()).toBeDefined()
 }
 
-test.each([1, 2, 3])('a voter of priority 0 outruns a hopeless candidate, seed %i', (seed) => {
-  expectLeader(afterLostChange(seed, 0))
-})
+test.each([1, 2, 3])(
+  'a voter of priority 0 is elected although a candidate that cannot win keeps campaigning (seed %i)',
+  (seed) => {
+    expectLeader(afterLostChange(seed, 0))
+  },
+)
 
-test.each([1, 2, 3])('a draining voter outruns a hopeless candidate, seed %i', (seed) => {
-  const group = afterLostChange(seed, 1)
-  for (const id of ['b', 'c']) group.replica(id).running.avoidLeading?.(true)
-  expectLeader(group)
-})
+test.each([1, 2, 3])(
+  'a voter that is told to avoid leading is elected although a candidate that cannot win keeps campaigning (seed %i)',
+  (seed) => {
+    const group = afterLostChange(seed, 1)
+    for (const id of ['b', 'c']) group.replica(id).running.avoidLeading?.(true)
+    expectLeader(group)
+  },
+)
 
 test.each([
-  ['before', 3_500],
-  ['while', 1_500],
-])('after six votes given %s it drains, a voter waits %i ms', (when, waitMs) => {
+  ['still delays its campaign if it granted six votes before being told', 'before', 3_500],
+  ['stops delaying its campaign after granting six votes', 'while', 1_500],
+])('a voter that is told to avoid leading %s', (_name, when, waitMs) => {
   const a = follower({ options: { preVote: false, checkQuorum: false } })
   a.core.avoidLeading?.(when === 'while')
   for (let term = 2; term <= 7; term++) a.from('c', vote({ term }))

@@ -213,7 +213,7 @@ const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
 const seeds =
   only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
 
-test('a group recovers from interrupted changes once all hosts run', () => {
+test('a group recovers from interrupted membership changes once all hosts are running', () => {
   expect(seeds.length).toBeGreaterThan(0)
   for (const seed of seeds) {
     const run = new Run(seed)
@@ -225,7 +225,7 @@ test('a group recovers from interrupted changes once all hosts run', () => {
   }
 })
 
-test('without pre-vote, a voter of priority 0 overtakes the term of a member that does not know it', () => {
+test('without pre-vote, a voter of priority 0 stays leader while an outdated member keeps campaigning', () => {
   const group = new CoreCluster({
     consensus: {
       ...raft(),

@@ -1,4 +1,4 @@
-// What is left of a group becomes the group: read first, then written, then grown again.
+// Recovery from quorum loss: choosing a survivor, making it the only voter, and adding voters again.
 import type { DurableState, Entry, MembershipTarget, NodeId } from '@quorate/core'
 import { decode, encode, isQuorateError, membershipOf, noTracer } from '@quorate/core'
 import { membershipPayload } from '@quorate/core/internal'
@@ -41,7 +41,7 @@ function lost(members: MembershipTarget): Group {
 
 const five: MembershipTarget = { voters: ['a', 'b', 'c', 'd', 'e'] }
 
-test('the survivor with the best log is made the group, keeps everything, and grows again', () => {
+test('after quorum loss, forced recovery makes the survivor with the best log the only voter', () => {
   const group = lost(five)
   const left = new Map(['c', 'd'].map((id) => [id, stateOf(group, id)]))
   const survivor = bestSurvivor(left)
@@ -76,7 +76,7 @@ test('the survivor with the best log is made the group, keeps everything, and gr
   put(group, 'c', 'z')
 })
 
-test('no plan is made from a replica that cannot carry the group', () => {
+test('forced recovery refuses a witness, a learner, and a replica with damaged or missing state', () => {
   const group = lost({ ...five, witnesses: ['e'], learners: ['l'] })
   const codeOf = (run: () => unknown): string => {
     try {
@@ -95,7 +95,7 @@ test('no plan is made from a replica that cannot carry the group', () => {
   expect(codeOf(() => bestSurvivor(new Map([['c', blank]])))).toBe('INVALID_ARGUMENT')
 })
 
-test('a log that is repaired in part carries the group only if its state is known not to be ahead', () => {
+test('forced recovery refuses a partly repaired log that ends before the applied index', () => {
   const group = groupOf({ tracer: noTracer }, five, {}, { limits: { messageBytesMax: 1 } })
   elect(group, 'a')
   for (const text of 'xyz') put(group, 'a', text)
@@ -116,7 +116,7 @@ test('a log that is repaired in part carries the group only if its state is know
   expect(planQuorumLoss('c', state).lastIndex).toBe(appliedIndex - 1)
 })
 
-test('a survivor whose log has lost committed entries at its end continues with the rest', () => {
+test('forced recovery accepts a survivor that has lost committed entries at the end of its log', () => {
   // A salvage cannot always record such entries as lost.
   const state = stored([1, 1], { commit: 5 })
   const { batch, ...plan } = planQuorumLoss('a', state)
@@ -133,7 +133,7 @@ test('a survivor whose log has lost committed entries at its end continues with 
   expect(plan).toMatchObject({ lastIndex: 2, commitIndex: 2, undecided: 0 })
 })
 
-test('of equal logs the first by id survives, and a damaged one never', () => {
+test('bestSurvivor picks the lowest ID among equal logs, and skips a damaged log', () => {
   const group = lost(five)
   const states = new Map(['c', 'b', 'a'].map((id) => [id, stateOf(group, id)]))
   expect(bestSurvivor(states)).toBe('a')
@@ -144,7 +144,7 @@ test('of equal logs the first by id survives, and a damaged one never', () => {
 test.each<[string, MembershipTarget, readonly NodeId[]]>([
   ['a witness', { voters: ['a', 'b', 'c', 'd', 'e'], witnesses: ['b'] }, ['b', 'c']],
   ['a learner', { voters: ['a', 'c', 'd'], learners: ['b'] }, ['b', 'c']],
-])('of equal logs one is chosen that can carry the group, and not %s', (_what, members, left) => {
+])('among equal logs, bestSurvivor picks a full voter and not %s', (_what, members, left) => {
   const group = groupOf({ tracer: noTracer }, members)
   elect(group, 'a')
   live(group, 500)
@@ -154,7 +154,7 @@ test.each<[string, MembershipTarget, readonly NodeId[]]>([
   expect(planQuorumLoss(survivor, states.get(survivor) as DurableState).after.voters).toEqual(['c'])
 })
 
-test('a former witness that was made a voter does not carry the group before it is restored', () => {
+test("forced recovery refuses a former witness that has not yet received the state machine's data", () => {
   const members = { voters: ['a', 'b', 'c', 'w'], witnesses: ['w'] }
   const group = groupOf({ tracer: noTracer }, members)
   elect(group, 'a')
@@ -166,7 +166,7 @@ test('a former witness that was made a voter does not carry the group before it 
   expect(() => planQuorumLoss('w', voter)).toThrow('no voter that keeps state')
 })
 
-test('a survivor with entries of three terms keeps them, and leads in a later term than all', () => {
+test('after quorum loss, a survivor keeps its entries from three terms and leads in a later term', () => {
   const group = groupOf({ tracer: noTracer }, five)
   for (const id of ['a', 'b', 'c']) {
     if (id === 'a') elect(group, id)
@@ -196,7 +196,7 @@ test('a survivor with entries of three terms keeps them, and leads in a later te
   expect(entries[before.length]?.epoch).toBeGreaterThan(lastTerm)
 })
 
-test('entries in a snapshot or in the files of a state machine are not undecided', () => {
+test('forced recovery counts entries in a snapshot or a durable state machine as committed', () => {
   const group = groupOf({ tracer: noTracer }, five)
   elect(group, 'a')
   put(group, 'a', 'x')
@@ -207,7 +207,7 @@ test('entries in a snapshot or in the files of a state machine are not undecided
   expect(planQuorumLoss('c', state, 3)).toMatchObject({ commitIndex: 3, undecided: 0 })
 })
 
-test('damage before its snapshot does not rule out the survivor with the best log', () => {
+test('forced recovery accepts a survivor whose log has damage before its snapshot index', () => {
   const group = groupOf({ tracer: noTracer }, five)
   elect(group, 'a')
   group.partition(['a', 'b', 'c'], ['d', 'e'])
@@ -237,7 +237,7 @@ test('damage before its snapshot does not rule out the survivor with the best lo
   put(group, 'c', 'z')
 })
 
-test('a voter whose removal is not committed carries the group, with the writes that only it has', () => {
+test('forced recovery accepts a voter whose removal is not committed', () => {
   const group = groupOf({ tracer: noTracer }, five)
   elect(group, 'a')
   group.partition(['a', 'b', 'c'], ['d', 'e'])
@@ -260,7 +260,7 @@ test('a voter whose removal is not committed carries the group, with the writes 
   put(group, 'a', 'y')
 })
 
-test('a voter that is being removed loses to an equal log, and is refused once that is committed', () => {
+test('among equal logs, forced recovery prefers a remaining voter to a voter that is being removed', () => {
   const group = groupOf({ tracer: noTracer }, five)
   elect(group, 'b')
   group.changeMembership('b', { voters: ['b', 'c', 'd', 'e'] })
@@ -273,7 +273,7 @@ test('a voter that is being removed loses to an equal log, and is refused once t
   expect(() => planQuorumLoss('a', { ...state, hardState })).toThrow('no voter')
 })
 
-test('a removed voter is refused once its state or its snapshot contains the removal', () => {
+test('forced recovery refuses a removed voter once its state machine or snapshot contains the removal', () => {
   const group = groupOf({ tracer: noTracer }, five)
   elect(group, 'b')
   group.changeMembership('b', { voters: ['b', 'c', 'd', 'e'] })

@@ -1,4 +1,5 @@
-// A leader that relayed votes have elected cannot tell which of its neighbours is nearer to a quorum.
+// Voters relay vote requests across broken links. A leader that is elected this way must hand over to a voter that
+// reaches a quorum directly.
 import { createRandom, encodeUtf8, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
 import type { Group } from '../scenarios/scenarios.ts'
@@ -23,7 +24,7 @@ function expectToServe(group: Group, id: string): void {
 }
 
 test.each([1, 2, 3])(
-  'two voters that relay for each other do not keep leadership from one that reaches a quorum, seed %i',
+  "the only voter connected to a quorum becomes leader, although two others relay each other's votes (seed %i)",
   (seed) => {
     const voters = 'abcdefg'.split('')
     const group = groupOf({ tracer: noTracer }, { voters }, options, { seed })
@@ -36,10 +37,10 @@ test.each([1, 2, 3])(
 )
 
 test.each([
-  ['first neighbour', 'a', ['ab', 'ac', 'bd', 'ce', 'de', 'ef', 'eg']],
-  ['last relay', 'g', ['gh', 'gc', 'hd', 'ce', 'de', 'ea', 'eb']],
+  ['first-listed neighbour', 'a', ['ab', 'ac', 'bd', 'ce', 'de', 'ef', 'eg']],
+  ['most recent vote relay', 'g', ['gh', 'gc', 'hd', 'ce', 'de', 'ea', 'eb']],
 ])(
-  "with commitSlack, leadership leaves two voters that are each other's %s",
+  "with commitSlack, leadership does not alternate forever between two voters if each is the other's %s",
   (_, leader, links) => {
     const voters = 'abcdefgh'.split('')
     const slack = { ...options, commitSlack: 1 }
@@ -55,7 +56,7 @@ test.each([
 )
 
 test.each([1, 2, 3])(
-  'a relay of priority 0 that is asked to lead has its own requests relayed, seed %i',
+  'a voter of priority 0 passes leadership on to the only voter connected to a quorum (seed %i)',
   (seed) => {
     const voters = 'abcdef'.split('')
     const own = { c: { priority: 0 } }
@@ -80,7 +81,7 @@ function commits(group: Group): boolean {
 }
 
 test.each(Array.from({ length: 40 }, (_, at) => at + 1))(
-  'over random links, a group commits again if one voter reaches an election quorum, seed %i',
+  'with random links cut, a group commits again if some voter is connected to an election quorum (seed %i)',
   (seed) => {
     const random = createRandom(seed)
     const voters = 'abcdefghi'.split('').slice(0, 5 + random.below(5))
@@ -143,7 +144,7 @@ function commitsUnderLoad(group: Group, far?: string): boolean {
   return group.history.length > before
 }
 
-test('a voter whose votes always come after the election is asked to lead', () => {
+test('the only voter connected to a quorum becomes leader, even if its messages are slow', () => {
   const voters = 'abcdefgh'.split('')
   const group = groupOf({ tracer: noTracer }, { voters }, options)
   elect(group, 'a')
@@ -152,7 +153,7 @@ test('a voter whose votes always come after the election is asked to lead', () =
   expect(commitsUnderLoad(group, 'c')).toBe(true)
 })
 
-test('under steady writes, a leader with slack names a relay of priority 0', () => {
+test('with commitSlack and steady writes, the group recovers when the leader reaches only a priority-0 voter', () => {
   const voters = 'abcdefg'.split('')
   const own = Object.fromEntries(voters.slice(1).map((id) => [id, { priority: 0 }]))
   const slack = { ...options, heartbeatIntervalMs: 30, commitSlack: 1 }
@@ -171,7 +172,7 @@ function campaignTwice(group: Group, id: string, among = group.ids): void {
 }
 
 test.each([1, 2, 3])(
-  'without checkQuorum, a leader chooses no voter that only answered an earlier campaign, seed %i',
+  'without checkQuorum, a leader elected by relayed votes ignores earlier campaigns when choosing a successor (seed %i)',
   (seed) => {
     const voters = 'abcdefg'.split('')
     const unchecked = { ...options, checkQuorum: false }
@@ -187,7 +188,7 @@ test.each([1, 2, 3])(
 )
 
 test.each([1, 2, 3])(
-  'a leader chooses no voter that only answered before its last choice, seed %i',
+  'a leader elected by relayed votes chooses a successor that has responded since the last handover (seed %i)',
   (seed) => {
     const voters = 'abcdefg'.split('')
     const group = groupOf({ tracer: noTracer }, { voters }, options, { seed })
@@ -201,7 +202,7 @@ test.each([1, 2, 3])(
   },
 )
 
-test('a voter that answers only after the election may be chosen after the next one', () => {
+test('a leader elected by relayed votes can hand over to a voter whose previous vote arrived late', () => {
   const voters = 'abcdefg'.split('')
   const near = voters.filter((id) => id !== 'd')
   const leaders = Array.from({ length: 12 }, (_, at) => {
@@ -222,7 +223,7 @@ test('a voter that answers only after the election may be chosen after the next 
 })
 
 test.each([1, 2, 3])(
-  'the only voter with a quorum gets a snapshot that takes longer than any leader stays, seed %i',
+  'the only voter connected to a quorum becomes leader, although leaders change during its snapshot fetch (seed %i)',
   (seed) => {
     const voters = 'abcde'.split('')
     const group = groupOf({ tracer: noTracer }, { voters }, options, { seed })

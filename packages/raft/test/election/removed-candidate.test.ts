@@ -18,24 +18,30 @@ function afterMissedRemoval(seed: number): Group {
   return group
 }
 
-test.each([1, 2, 3])('a draining voter outruns a removed candidate, seed %i', (seed) => {
-  const group = afterMissedRemoval(seed)
-  group.replica('d').running.avoidLeading?.(true)
-  live(group, 120_000)
-  expect(group.leader()).toBe('d')
-})
+test.each([1, 2, 3])(
+  'a voter that is told to avoid leading is elected although a removed voter keeps campaigning (seed %i)',
+  (seed) => {
+    const group = afterMissedRemoval(seed)
+    group.replica('d').running.avoidLeading?.(true)
+    live(group, 120_000)
+    expect(group.leader()).toBe('d')
+  },
+)
 
-test.each([1, 2, 3])('a removed candidate that drains stays slow, seed %i', (seed) => {
-  const group = afterMissedRemoval(seed)
-  group.crash('d')
-  group.replica('e').running.avoidLeading?.(true)
-  live(group, 30_000)
-  const term = (): number => group.replica('e').running.status().epoch
-  const before = term()
-  live(group, 30_000)
-  // At the rate of the others it would often raise the term between two campaigns of d.
-  expect(term() - before).toBeLessThanOrEqual(10)
-  group.restart('d')
-  live(group, 10_000)
-  expect(group.leader()).toBe('d')
-})
+test.each([1, 2, 3])(
+  'a removed voter that is told to avoid leading campaigns rarely enough for another voter to win (seed %i)',
+  (seed) => {
+    const group = afterMissedRemoval(seed)
+    group.crash('d')
+    group.replica('e').running.avoidLeading?.(true)
+    live(group, 30_000)
+    const term = (): number => group.replica('e').running.status().epoch
+    const before = term()
+    live(group, 30_000)
+    // At the rate of the others it would often raise the term between two campaigns of d.
+    expect(term() - before).toBeLessThanOrEqual(10)
+    group.restart('d')
+    live(group, 10_000)
+    expect(group.leader()).toBe('d')
+  },
+)

@@ -1,4 +1,4 @@
-// When a replica campaigns, votes, steps down and hibernates: each time from both sides.
+// When a replica campaigns, votes, steps down and hibernates. Deadlines are checked just before and when they expire.
 import { describe, expect, test } from 'vitest'
 import type { RaftMessage, VoteRequest } from '../../src/index.ts'
 import { raft } from '../../src/index.ts'
@@ -18,33 +18,41 @@ function expectCampaignAt(a: Driven, time: number): void {
   expect(a.take('vote').map(({ to }) => to)).toEqual(['b', 'c'])
 }
 
-describe('a replica campaigns', () => {
+describe('a replica', () => {
   test.each([
-    [undefined, 0, 1_000],
-    [undefined, 0.875, 1_875],
-    [400, 0.5, 600],
-  ])('with a timeout of %s and a fraction of %d after %d ms', (electionTimeoutMs, fraction, at) => {
+    ['one election timeout if its random delay is zero', undefined, 0, 1_000],
+    [
+      'almost two election timeouts if its random delay is near the maximum',
+      undefined,
+      0.875,
+      1_875,
+    ],
+    ['the configured election timeout plus its random delay', 400, 0.5, 600],
+  ])('campaigns after %s', (_name, electionTimeoutMs, fraction, at) => {
     const a = follower({ options: { electionTimeoutMs }, fraction })
     expectCampaignAt(a, at)
     expect(a.status).toMatchObject({ role: 'candidate', leader: undefined, epoch: 1 })
     expectCampaignAt(a, 2 * at)
   })
 
-  test.each<RaftMessage>([
-    heartbeat(),
-    append(1, [3, 1], []),
-    append(1, [9, 1], []),
-    { type: 'commit', term: 1, commit: 3 },
-    { type: 'readReply', term: 1, token: 1, index: 3 },
-    { type: 'snapshotOffer', term: 1, id: 2, snapshot: snapshotAt(9, 1), others: [] },
-  ])('a timeout after the last $type of its leader', (message) => {
+  test.each<[string, RaftMessage]>([
+    ['a heartbeat', heartbeat()],
+    ['an append that matches its log', append(1, [3, 1], [])],
+    ['an append that does not match its log', append(1, [9, 1], [])],
+    ['a commit message', { type: 'commit', term: 1, commit: 3 }],
+    ['a read reply', { type: 'readReply', term: 1, token: 1, index: 3 }],
+    [
+      'a snapshot offer',
+      { type: 'snapshotOffer', term: 1, id: 2, snapshot: snapshotAt(9, 1), others: [] },
+    ],
+  ])('restarts its election timer when its leader sends %s', (_name, message) => {
     const a = follower()
     a.runTo(700)
     a.from('b', message)
     expectCampaignAt(a, 2_200)
   })
 
-  test('on time despite a leader of an earlier term', () => {
+  test('does not delay its campaign for a heartbeat from an earlier term', () => {
     const a = follower()
     a.runTo(700)
     a.from('c', heartbeat({ term: 0 }))
@@ -52,15 +60,15 @@ describe('a replica campaigns', () => {
     expectCampaignAt(a, 1_500)
   })
 
-  test('within one timeout of its first start, and after one of a later start', () => {
+  test('campaigns sooner after its first start than after a restart', () => {
     expectCampaignAt(new Driven(), 500)
     expectCampaignAt(new Driven({ recovered: stored([1]) }), 1_500)
   })
 
   test.each<[string, Partial<VoteRequest>, number]>([
-    ['later after a vote that it grants', {}, 2_700],
-    ['on time after a vote that it refuses', { lastIndex: 2 }, 1_500],
-    ['on time after a pre-vote that it grants', { pre: true }, 1_500],
+    ['restarts its election timer after granting a vote', {}, 2_700],
+    ['does not restart its election timer after refusing a vote', { lastIndex: 2 }, 1_500],
+    ['does not restart its election timer after granting a pre-vote', { pre: true }, 1_500],
   ])('%s', (_name, request, at) => {
     const a = follower()
     a.runTo(1_200)
@@ -68,14 +76,14 @@ describe('a replica campaigns', () => {
     expectCampaignAt(a, at)
   })
 
-  test('only after it had time for the messages from a pause of its process', () => {
+  test('that resumes from a process pause waits for queued messages before campaigning', () => {
     const a = follower()
     a.now = 9_000
     a.step({ type: 'tick' })
     expectCampaignAt(a, 9_500)
   })
 
-  test('two timeouts later while it avoids leading, and reports a priority of 0', () => {
+  test('that is told to avoid leading delays its campaign by two election timeouts', () => {
     const a = follower({ options: { priority: 7 } })
     for (const avoid of [true, false]) {
       a.core.avoidLeading?.(avoid)
@@ -85,7 +93,7 @@ describe('a replica campaigns', () => {
     }
   })
 
-  test('with a priority of 0 after five timeouts in a row, and after all others', () => {
+  test('with priority 0 campaigns only after more than five consecutive election timeouts', () => {
     const a = follower({ options: { priority: 0 } })
     a.runTo(4 * 1_500)
     a.from('b', heartbeat())
@@ -94,7 +102,7 @@ describe('a replica campaigns', () => {
     expectCampaignAt(a, a.now + 5 * 1_500 + 3_500)
   })
 
-  test('never as a learner or a witness', () => {
+  test('never campaigns as a learner or a witness', () => {
     for (const members of [
       { voters: ['b', 'c'], learners: ['a'] },
       { ...abc, witnesses: ['a'] },
@@ -109,7 +117,7 @@ describe('a replica campaigns', () => {
     }
   })
 
-  test('at once in a group of its own, where only the priority is left out', () => {
+  test('created by raft().alone campaigns at once as the only voter, even with priority 0', () => {
     const members = { voters: ['a'] }
     const factory = raft({ priority: 0, heartbeatIntervalMs: 70 })
     const [waits, alone] = [factory, factory.alone ?? factory].map((each) => {
@@ -121,7 +129,7 @@ describe('a replica campaigns', () => {
     expect(alone).toEqual(['leader', 70])
   })
 
-  test('once where it is the only voter, however slow its disk is', () => {
+  test('that is the only voter campaigns only once, however slow its disk is', () => {
     const a = new Driven({ members: { voters: ['a'] } })
     for (let ticks = 0; ticks < 4; ticks++) {
       a.now = a.core.wakeAt
@@ -134,10 +142,10 @@ describe('a replica campaigns', () => {
 
 describe('a campaign', () => {
   test.each([
-    [undefined, 1],
-    [true, 1],
-    [false, 2],
-  ])('with preVote %s begins in term %d, and asks no learner', (preVote, epoch) => {
+    ['starts with a pre-vote by default', undefined, 1],
+    ['starts with a pre-vote if preVote is true', true, 1],
+    ['skips the pre-vote if preVote is false', false, 2],
+  ])('%s', (_name, preVote, epoch) => {
     const a = follower({ options: { preVote }, members: { ...abc, learners: ['l'] } })
     a.now = 1_500
     const { persist, send, sendAfterPersist } = a.step({ type: 'tick' })
@@ -149,7 +157,10 @@ describe('a campaign', () => {
     )
   })
 
-  test.each([true, false])('with preVote %s ends once a majority has refused', (preVote) => {
+  test.each([
+    ['pre-vote request', true],
+    ['vote request', false],
+  ])('ends once a majority has refused the %s', (_name, preVote) => {
     const a = follower({ options: { preVote } })
     a.runTo(1_500)
     const roles = ['b', 'b', 'c'].map((voter) => {
@@ -167,7 +178,7 @@ describe('a campaign', () => {
     expect(roles).toEqual(['candidate', 'candidate', 'follower'])
   })
 
-  test('counts no pre-vote for another term, and no pre-vote as a vote', () => {
+  test('ignores a pre-vote that was granted for another term', () => {
     const a = follower()
     a.runTo(1_500)
     const epochs = [1, 3, 2, 2].map((term, at) => {
@@ -181,7 +192,10 @@ describe('a campaign', () => {
 })
 
 describe('a voter', () => {
-  test.each([true, false])('refuses for a timeout after its leader spoke, pre: %s', (pre) => {
+  test.each([
+    ['pre-vote requests', true],
+    ['vote requests', false],
+  ])('refuses %s for one election timeout after hearing from the leader', (_name, pre) => {
     const a = follower({ options: { electionTimeoutMs: 400 } })
     a.runTo(399)
     expect([grants(a, { pre }), a.status.epoch]).toEqual([false, 1])
@@ -189,7 +203,7 @@ describe('a voter', () => {
     expect([grants(a, { pre }), a.status.epoch]).toEqual([true, pre ? 1 : 2])
   })
 
-  test('refuses for a timeout after a restart', () => {
+  test('refuses to vote for one election timeout after a restart', () => {
     const a = new Driven({ recovered: stored([1, 1, 1]), options: { electionTimeoutMs: 400 } })
     a.runTo(399)
     expect(grants(a)).toBe(false)
@@ -197,21 +211,21 @@ describe('a voter', () => {
     expect(grants(a)).toBe(true)
   })
 
-  test('does not wait for a transfer, for its own leader, or without checkQuorum', () => {
+  test('votes without delay if leadership is being transferred, the candidate is its leader, or checkQuorum is off', () => {
     expect(grants(follower(), { transfer: true })).toBe(true)
     expect(grants(new Driven({ recovered: stored([1]) }), { transfer: true })).toBe(true)
     expect(grants(follower(), { candidate: 'b' })).toBe(true)
     expect(grants(follower({ options: { checkQuorum: false } }))).toBe(true)
   })
 
-  test('keeps its vote over a restart, and repeats it', () => {
+  test('does not vote for a second candidate in the same term after a restart', () => {
     const a = new Driven({ recovered: stored([1, 1, 1], { term: 2, vote: 'b' }) })
     a.runTo(1_000)
     expect([grants(a), grants(a, { pre: true })]).toEqual([false, false])
     expect([grants(a, { candidate: 'b' }), grants(a, { term: 3 })]).toEqual([true, true])
   })
 
-  test('reports a member without a leader for two timeouts, but no stranger', () => {
+  test('tells the leader for two election timeouts that a member has requested a pre-vote', () => {
     const a = follower()
     for (const candidate of ['c', 'x']) grants(a, { pre: true, candidate })
     const starved = [1_000, 1_999, 2_000].map((time) => {
@@ -225,9 +239,9 @@ describe('a voter', () => {
 
 describe('a leader', () => {
   test.each([
-    [undefined, [600, 700, 800]],
-    [130, [520, 650, 780]],
-  ])('sends heartbeats at multiples of an interval of %s', (heartbeatIntervalMs, expected) => {
+    ['100 ms by default', undefined, [600, 700, 800]],
+    ['the configured heartbeat interval', 130, [520, 650, 780]],
+  ])('sends heartbeats at multiples of %s', (_name, heartbeatIntervalMs, expected) => {
     const a = leader({ options: { heartbeatIntervalMs }, members: { ...abc, learners: ['l'] } })
     for (const time of expected) {
       a.runTo(time - 1)
@@ -238,7 +252,10 @@ describe('a leader', () => {
     }
   })
 
-  test.each([undefined, false])('without answers of voters, checkQuorum: %s', (checkQuorum) => {
+  test.each([
+    ['steps down by default', undefined],
+    ['keeps leading if checkQuorum is false', false],
+  ])('that hears from no voter %s', (_name, checkQuorum) => {
     const a = leader({ options: { checkQuorum }, members: { ...abc, learners: ['l', 'm'] } })
     a.runTo(1_000)
     a.answering = ['l', 'm']
@@ -252,7 +269,7 @@ describe('a leader', () => {
     )
   })
 
-  test('needs answers of both halves in joint consensus', () => {
+  test('in joint consensus steps down if a majority of the old voters does not respond', () => {
     const a = leader({ members: { ...abc, learners: ['d', 'e'] } })
     a.answering = ['d', 'e']
     const change = a.change({ voters: ['a', 'd', 'e'] })
@@ -260,7 +277,7 @@ describe('a leader', () => {
     expect([a.status.role, change.outcome]).toEqual(['follower', 'OUTCOME_UNKNOWN'])
   })
 
-  test('stays with as few answers as commitSlack allows', () => {
+  test('with commitSlack 1 keeps leading while only one of four other voters responds', () => {
     const members = { voters: ['a', 'b', 'c', 'd', 'e'] }
     const a = leader({ options: { commitSlack: 1 }, members })
     a.answering = ['b']
@@ -268,7 +285,7 @@ describe('a leader', () => {
     expect([a.status.role, a.read('lease').outcome]).toEqual(['leader', 1])
   })
 
-  test('shows a peer as active for a timeout after its last message', () => {
+  test("reports a peer as active for one election timeout after the peer's last message", () => {
     const a = leader()
     a.answering = ['b']
     a.propose(1)
@@ -285,7 +302,7 @@ describe('a leader', () => {
   })
 })
 
-test('a step reports a changed status for each of role, leader, term and members', () => {
+test('step() returns statusChanged when the role, leader, term or membership changes', () => {
   const a = follower({ options: { checkQuorum: false } })
   const changed = (from: string, message: RaftMessage): boolean =>
     a.from(from, message).statusChanged
@@ -303,7 +320,7 @@ test('a step reports a changed status for each of role, leader, term and members
   expect(c.step({ type: 'tick' }).statusChanged).toBe(false)
 })
 
-describe('hibernation', () => {
+describe('in an idle group,', () => {
   const options = { hibernateAfterMs: 2_000 }
   const sleeps = (a: Driven): boolean => a.core.wakeAt === Number.POSITIVE_INFINITY
 
@@ -316,9 +333,9 @@ describe('hibernation', () => {
   }
 
   test.each([
-    [undefined, 10_500],
-    [2_000, 2_500],
-  ])('begins after %s ms', (hibernateAfterMs, time) => {
+    ['ten seconds by default', undefined, 10_500],
+    ['the configured idle time', 2_000, 2_500],
+  ])('the leader hibernates (stops its heartbeats) after %s', (_name, hibernateAfterMs, time) => {
     expectSleepAfter(leader({ options: { hibernateAfterMs } }), time)
   })
 
@@ -326,11 +343,14 @@ describe('hibernation', () => {
     ['a proposal', (a) => a.propose(1)],
     ['a quorum read', (a) => a.read('quorum')],
     ['a lease read', (a) => a.read('lease')],
-    ['a change of members', (a) => a.change(abc)],
+    ['a membership change', (a) => a.change(abc)],
     ["a follower's read", (a) => a.from('b', { type: 'read', term: 1, token: 1, lease: true })],
-    ["a follower's refill", (a) => a.from('b', { type: 'refill', term: 1, index: 0 })],
-    ['a member without a leader', (a) => a.from('b', { type: 'wake', term: 0 })],
-  ])('is delayed and ended by %s', (_name, request) => {
+    [
+      "a follower's state transfer request",
+      (a) => a.from('b', { type: 'refill', term: 1, index: 0 }),
+    ],
+    ['a wake message from a member', (a) => a.from('b', { type: 'wake', term: 0 })],
+  ])('%s wakes the leader and postpones its next hibernation', (_name, request) => {
     const a = leader({ options })
     a.runTo(1_000)
     request(a)
@@ -343,7 +363,7 @@ describe('hibernation', () => {
     expectSleepAfter(a, 62_000)
   })
 
-  test('does not begin where it is off, or a learner does not answer or confirm', () => {
+  test('the leader hibernates only if hibernation is enabled and every member, including learners, agrees', () => {
     const members = { ...abc, learners: ['l'] }
     const off = leader({ options: { hibernateAfterMs: 0 } })
     const [silent, awake] = [leader({ options, members }), leader({ options, members })]
@@ -357,11 +377,11 @@ describe('hibernation', () => {
   test.each<[string, (a: Driven) => unknown]>([
     ['a proposal', (a) => a.propose(1)],
     ['a read', (a) => a.read('quorum')],
-    ['a refill', (a) => a.refill()],
+    ['a state transfer request', (a) => a.refill()],
     ['a lost connection', (a) => a.step({ type: 'peerUnreachable', peer: 'b' })],
-    ['a member without a leader', (a) => a.from('c', { type: 'wake', term: 1 })],
+    ['a wake message from a member', (a) => a.from('c', { type: 'wake', term: 1 })],
     ['a pre-vote', (a) => a.from('c', vote({ pre: true }))],
-  ])('of a follower is ended by %s: it asks its leader first', (_name, request) => {
+  ])('%s makes a hibernating follower wake its leader instead of campaigning', (_name, request) => {
     const a = follower()
     a.from('b', heartbeat({ hibernate: true, commit: 3, leaderCommit: 3 }))
     expect(a.take('heartbeatReply')).toMatchObject([{ hibernating: true }])
@@ -373,7 +393,7 @@ describe('hibernation', () => {
     expect(a.core.wakeAt).toBeLessThanOrEqual(61_500)
   })
 
-  test('begins after the last commit, however long that took', () => {
+  test('the time until hibernation counts from the last commit, not from the last proposal', () => {
     const a = leader({ options })
     a.propose(1)
     a.runTo(599)
@@ -384,7 +404,7 @@ describe('hibernation', () => {
     expectSleepAfter(a, 2_900)
   })
 
-  test('of a leader is ended by a pre-vote, which does not delay it', () => {
+  test('a pre-vote request wakes a hibernating leader, but does not postpone hibernation', () => {
     const a = leader({ options })
     a.runTo(1_000)
     a.from('c', vote({ pre: true }))
@@ -393,7 +413,7 @@ describe('hibernation', () => {
     expect([sleeps(a), a.status.role]).toEqual([false, 'leader'])
   })
 
-  test('of a follower is ended by any message of its leader', () => {
+  test('an append from the leader wakes a hibernating follower', () => {
     const a = follower()
     a.from('b', heartbeat({ hibernate: true, commit: 3, leaderCommit: 3 }))
     a.runTo(60_000)

@@ -1,5 +1,4 @@
-// The bytes of messages and hard state: what was written is read, and whatever else comes is refused
-// with `MALFORMED` and nothing worse.
+// Messages and hard state survive encoding and decoding, and invalid bytes are refused.
 import type { Entry, EntryKind } from '@quorate/core'
 import { ByteWriter, decode, encode, isQuorateError } from '@quorate/core'
 import fc from 'fast-check'
@@ -134,7 +133,7 @@ function readAny(bytes: Uint8Array): RaftMessage | undefined {
 }
 
 describe('messages', () => {
-  test('are read as they were written', () => {
+  test('are unchanged by encoding and decoding', () => {
     fc.assert(
       fc.property(message, (given) => {
         expect(decode(raftCodec, encode(raftCodec, given))).toEqual(given)
@@ -143,7 +142,7 @@ describe('messages', () => {
     )
   })
 
-  test('are written one way only: what can be read is written as the same bytes', () => {
+  test('have only one valid encoding', () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (given, at, byte) => {
         const bytes = encode(raftCodec, given)
@@ -155,7 +154,7 @@ describe('messages', () => {
     )
   })
 
-  test('that are cut off anywhere are refused', () => {
+  test('are refused if they are truncated at any byte', () => {
     fc.assert(
       fc.property(message, fc.nat(), (given, at) => {
         const bytes = encode(raftCodec, given)
@@ -165,7 +164,7 @@ describe('messages', () => {
     )
   })
 
-  test('that are noise are refused or read, never more', () => {
+  test('made of random bytes are either decoded or cleanly refused', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         noise[0] = 1
@@ -181,14 +180,14 @@ describe('messages', () => {
     expect(readAny(new Uint8Array([1, 12, 0]))).toBeUndefined()
   })
 
-  test('that announce more entries than can follow are refused before anything is allocated', () => {
+  test('are refused if they declare more entries than their bytes can hold', () => {
     const writer = new ByteWriter()
     for (const byte of [1, 2]) writer.uint8(byte)
     for (const value of [1, 1, 0, 0, 0, 2 ** 40]) writer.varint(value)
     expect(readAny(writer.finish())).toBeUndefined()
   })
 
-  test('carry payloads as views of the bytes that arrived', () => {
+  test('are decoded without copying the entry payloads', () => {
     const entry: Entry = {
       index: 1,
       epoch: 1,
@@ -209,7 +208,7 @@ describe('messages', () => {
   })
 })
 
-test('a hard state is read as it was written', () => {
+test('a hard state is unchanged by encoding and decoding', () => {
   const hard = fc.record({
     term,
     vote: fc.option(id, { nil: undefined }),

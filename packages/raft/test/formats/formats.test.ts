@@ -1,5 +1,5 @@
-// What other versions and tools read: the bytes of messages and hard state, the events of a trace, and
-// the batch that recovers a group.
+// Formats that other versions and tools depend on: messages, hard state, trace events and the write batch of a forced
+// recovery.
 import type { DurableState, Entry } from '@quorate/core'
 import { decode, encode, membershipCodec, membershipOf } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -20,13 +20,13 @@ const malformed = expect.objectContaining({ code: 'MALFORMED' }) as Error
 
 const members = membershipOf({ voters: ['a'] })
 
-test('the algorithm is known by its name and versions', () => {
+test('raft() reports the name "raft", wire version 1 and storage format 1', () => {
   for (const factory of [raft(), raft().alone]) {
     expect(factory).toMatchObject({ name: 'raft', wireVersion: 1, format: 1 })
   }
 })
 
-describe('messages of wire version 1', () => {
+describe('wire version 1', () => {
   const term = 9
   const entries: Entry[] = [
     { index: 4, epoch: 4, kind: 'command', payload: Uint8Array.of(0xff) },
@@ -34,21 +34,24 @@ describe('messages of wire version 1', () => {
   ]
   const snapshot = { id: 's', index: 3, epoch: 4, sizeBytes: 5, checksum: 6, membership: members }
 
-  test.each<[string, RaftMessage]>([
-    ['00 02 01 03 01 0163', vote({ pre: true })],
-    ['00 02 02 03 01 0163', vote({ transfer: true })],
-    ['00 02 04 03 01 0163', vote({ relay: true })],
-    ['01 01 02 0161 0162', voted('b', true)],
-    ['02 09 01 03 04 02 02 0001ff 810200', append(term, [3, 4], entries, 2)],
+  test.each<[string, string, RaftMessage]>([
+    ['a pre-vote request', '00 02 01 03 01 0163', vote({ pre: true })],
+    ['a vote request in a leadership transfer', '00 02 02 03 01 0163', vote({ transfer: true })],
+    ['a vote request that is to be relayed', '00 02 04 03 01 0163', vote({ relay: true })],
+    ['a vote reply', '01 01 02 0161 0162', voted('b', true)],
+    ['an append', '02 09 01 03 04 02 02 0001ff 810200', append(term, [3, 4], entries, 2)],
     [
+      'an append reply',
       '03 09 01 02 03 04 05 06',
       { type: 'appendReply', term, ok: true, id: 2, index: 3, hint: 4, hintTerm: 5, blank: 6 },
     ],
     [
+      'a heartbeat',
       '04 01 01 02 03 04 05 06',
       heartbeat({ hibernate: true, round: 2, commit: 3, leaderCommit: 4, echo: 5, vouch: 6 }),
     ],
     [
+      'a heartbeat reply',
       '05 09 01 02 03 04 05 01 0163',
       {
         type: 'heartbeatReply',
@@ -61,17 +64,18 @@ describe('messages of wire version 1', () => {
         starved: ['c'],
       },
     ],
-    ['06 09 02', { type: 'commit', term, commit: 2 }],
+    ['a commit message', '06 09 02', { type: 'commit', term, commit: 2 }],
     [
+      'a snapshot offer',
       '07 09 02 01 0163 0173 03 04 05 06000000 01 010161 00000000',
       { type: 'snapshotOffer', term, id: 2, others: ['c'], snapshot },
     ],
-    ['08 09', { type: 'timeoutNow', term }],
-    ['09 09 01 02', { type: 'read', term, lease: true, token: 2 }],
-    ['0a 09 02 03', { type: 'readReply', term, token: 2, index: 3 }],
-    ['0b 09', { type: 'wake', term }],
-    ['0c 09 02', { type: 'refill', term, index: 2 }],
-  ])('keep the bytes %s', (bytes, message) => {
+    ['a timeoutNow message', '08 09', { type: 'timeoutNow', term }],
+    ['a read request', '09 09 01 02', { type: 'read', term, lease: true, token: 2 }],
+    ['a read reply', '0a 09 02 03', { type: 'readReply', term, token: 2, index: 3 }],
+    ['a wake message', '0b 09', { type: 'wake', term }],
+    ['a state transfer request', '0c 09 02', { type: 'refill', term, index: 2 }],
+  ])('has a fixed encoding for %s', (_name, bytes, message) => {
     expect(encode(raftCodec, message)).toEqual(hex(`01${bytes}`))
     expect(decode(raftCodec, hex(`01${bytes}`))).toEqual(message)
   })
@@ -82,24 +86,31 @@ describe('messages of wire version 1', () => {
     ['an invalid candidate', '00 02 01 03 01 012f'],
     ['an invalid id in a list', '05 09 01 02 03 04 05 01 012f'],
     ['an entry of a later term than the message', '02 05 01 03 04 02 01 810200'],
-  ])('are refused with %s', (_name, bytes) => {
+  ])('refuses a message with %s', (_name, bytes) => {
     expect(() => decode(raftCodec, hex(`01${bytes}`))).toThrow(malformed)
   })
 })
 
 describe('a hard state of format 1', () => {
-  test.each<[string, Partial<HardState>]>([
-    ['01 09 0162 02 03 04 00', { term: 9, vote: 'b', commit: 2, lostIndex: 3, lostTerm: 4 }],
-    ['01 00 00 00 00 00 01', { hasLostState: true }],
-    ['01 00 00 00 00 00 02 01 010161 00000000', { initial: members }],
-    ['01 00 00 00 00 00 04', { lacksCommands: true }],
-  ])('is read from %s', (bytes, fields) => {
+  test.each<[string, string, Partial<HardState>]>([
+    [
+      'a term, a vote, a commit index and a lost entry',
+      '01 09 0162 02 03 04 00',
+      { term: 9, vote: 'b', commit: 2, lostIndex: 3, lostTerm: 4 },
+    ],
+    ['that the replica lost its state', '01 00 00 00 00 00 01', { hasLostState: true }],
+    ['the initial membership', '01 00 00 00 00 00 02 01 010161 00000000', { initial: members }],
+    ['that the log lacks commands', '01 00 00 00 00 00 04', { lacksCommands: true }],
+  ])('is decoded correctly if it records %s', (_name, bytes, fields) => {
     expect(decode(hardStateCodec, hex(bytes))).toEqual({ ...noHardState, ...fields })
   })
 
-  test.each(['02 00 00 00 00 00 00', '00 00 00 00 00 00 00', '01 00 00 00 00 00 08'])(
-    'is not %s, which has another version or an unknown flag',
-    (bytes) => expect(() => decode(hardStateCodec, hex(bytes))).toThrow(malformed),
+  test.each([
+    ['a later version', '02 00 00 00 00 00 00'],
+    ['version 0', '00 00 00 00 00 00 00'],
+    ['an unknown flag', '01 00 00 00 00 00 08'],
+  ])('is refused if it has %s', (_name, bytes) =>
+    expect(() => decode(hardStateCodec, hex(bytes))).toThrow(malformed),
   )
 })
 
@@ -107,7 +118,7 @@ describe('a trace', () => {
   /** Without the fields that all lines have. */
   const shown = (line: string): string => line.replace(/"v":1,"n":\d+,"event":|"id":"a",/g, '')
 
-  test('has the events of a leader', () => {
+  test('records the events of a leader in order', () => {
     const lines: string[] = []
     const a = leader({ tracer: ndjsonTracer((line) => lines.push(shown(line))) })
     a.answering = ['b']
@@ -134,7 +145,7 @@ describe('a trace', () => {
     ])
   })
 
-  test('has the events of a follower, and no marks by default', () => {
+  test('records the events of a follower in order', () => {
     const lines: string[] = []
     const a = follower({ tracer: ndjsonTracer((line) => lines.push(shown(line))) })
     a.from('b', append(1, [3, 1], entriesOf(4, 1)))
@@ -153,7 +164,7 @@ describe('a trace', () => {
     ])
   })
 
-  test('counts its own lines, marks included', () => {
+  test('numbers its lines, including coverage marks, independently of other traces', () => {
     const lines: string[] = []
     ndjsonTracer(() => {}).event('other', {})
     const tracer = ndjsonTracer((line) => lines.push(line), { marks: true })
@@ -166,8 +177,8 @@ describe('a trace', () => {
   })
 })
 
-describe('after a lost majority', () => {
-  test('the survivor is the only member, in a term that it has not seen, and may lead', () => {
+describe('in a forced recovery after quorum loss,', () => {
+  test('the recovery plan makes the survivor the only voter, in a new term', () => {
     const joint = {
       version: 7,
       voters: ['b', 'w'],
@@ -196,10 +207,18 @@ describe('after a lost majority', () => {
   })
 
   test.each<[string, DurableState, DurableState]>([
-    ['a later last term, not a longer log', stored([1, 1, 1]), stored([1, 2])],
-    ['a longer log, not a later vote', stored([1], { term: 9, commit: 1 }), stored([1, 1])],
-    ['all its commands', stored([1, 1], { lacksCommands: true }), stored([1])],
-  ])('the best survivor has %s', (_name, worse, better) => {
+    ['a later last log term over a longer log', stored([1, 1, 1]), stored([1, 2])],
+    [
+      'a longer log over a higher current term',
+      stored([1], { term: 9, commit: 1 }),
+      stored([1, 1]),
+    ],
+    [
+      'a log with commands over a longer log without commands',
+      stored([1, 1], { lacksCommands: true }),
+      stored([1]),
+    ],
+  ])('bestSurvivor prefers %s', (_name, worse, better) => {
     const best = (a: DurableState, b: DurableState): string =>
       bestSurvivor(new Map(Object.entries({ a, b })))
     expect([best(worse, better), best(better, worse)]).toEqual(['b', 'a'])

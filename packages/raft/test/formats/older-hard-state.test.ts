@@ -21,20 +21,20 @@ function repaired(members: MembershipTarget, hard: Partial<HardState>): DurableS
 
 const start = (recovered: DurableState): Driven => new Driven({ recovered, appliedIndex: 9 })
 
-test('a replica gives no vote in the term of a later snapshot', () => {
+test("a replica whose snapshot is newer than its hard state grants no vote in the snapshot's term", () => {
   const a = start(repaired(abc, { term: 1 }))
   a.now = 1_000
   for (const term of [3, 5]) a.from('c', vote({ term, lastIndex: 9, lastTerm: 3 }))
   expect(a.take('voteReply').map(({ granted }) => granted)).toEqual([false, true])
 })
 
-test('a replica starts in a later term than entries that are newer than its hard state', () => {
+test('a replica whose entries are newer than its hard state starts in a higher term than those entries', () => {
   const a = new Driven({ recovered: stored([1, 3], { term: 1 }) })
   a.step({ type: 'tick' })
   expect(a.status.epoch).toBe(4)
 })
 
-describe('one of two voters, when the other has lost its disk', () => {
+describe('in a group of two where the other voter has lost its disk, a voter', () => {
   const ab = { voters: ['a', 'b'] }
 
   /** Whether it is elected by a peer that answers each request only with its loss. */
@@ -49,7 +49,7 @@ describe('one of two voters, when the other has lost its disk', () => {
     return a.status.role === 'leader'
   }
 
-  test('leads only where its stored vote says that it led last', () => {
+  test('is elected only if its stored vote proves it was the last leader', () => {
     expect(leadsAlone(repaired(ab, { term: 3, vote: 'a' }))).toBe(true)
     expect(leadsAlone(repaired(ab, { term: 3, vote: 'b' }))).toBe(false)
     expect(leadsAlone(repaired(ab, { term: 4, vote: 'a' }))).toBe(false)
@@ -58,7 +58,7 @@ describe('one of two voters, when the other has lost its disk', () => {
     expect(leadsAlone(repaired(ab, { term: 1, vote: 'b' }))).toBe(false)
   })
 
-  test('is not the last leader at its second start either', () => {
+  test('with an outdated hard state is not elected, even after a second restart', () => {
     // The snapshot ends this record of lost entries.
     const recovered = repaired(ab, { term: 1, vote: 'b', lostIndex: 2, lostTerm: 1 })
     const { persist } = start(recovered).step({ type: 'tick' })

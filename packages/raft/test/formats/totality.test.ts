@@ -1,5 +1,4 @@
-// Whatever a peer sends, a core takes it without throwing: its own assertions, on after every step,
-// are about what only it and its driver can break.
+// No message from a peer makes the Raft core throw or fail one of its assertions.
 import type { ConsensusCore, Effects, Entry, Input } from '@quorate/core'
 import {
   createRandom,
@@ -257,7 +256,7 @@ class Driver {
   }
 }
 
-test('a core takes anything that a peer may send', () => {
+test('the Raft core does not throw for any sequence of messages from its peers', () => {
   let led = 0
   fc.assert(
     fc.property(fc.array(act, { maxLength: 60 }), (acts) => {

@@ -1,5 +1,4 @@
-// Changes of members and of the leader: what is refused with which code, the entries of a change, and
-// when a call is given up.
+// Membership changes and leadership transfers: their log entries, error codes and timeouts.
 import type { Membership, MembershipTarget } from '@quorate/core'
 import { decode, membershipCodec, membershipOf, noTracer } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -21,25 +20,29 @@ function written(a: Driven): string[] {
 
 test.each<[string, (a: Driven) => Call]>([
   ['a proposal', (a) => a.propose(1)],
-  ['a change of members', (a) => a.change(abc)],
-  ['a transfer', (a) => a.transfer('c')],
-  ['a transfer to itself', (a) => a.transfer('a')],
-])('a follower refuses %s and names the leader that it knows', (_name, call) => {
+  ['a membership change', (a) => a.change(abc)],
+  ['a leadership transfer', (a) => a.transfer('c')],
+  ['a leadership transfer to itself', (a) => a.transfer('a')],
+])('a follower refuses %s and names the leader, if known', (_name, call) => {
   expect(call(follower())).toEqual({ outcome: 'NOT_LEADER', leader: 'b' })
   expect(call(new Driven())).toEqual({ outcome: 'NOT_LEADER', leader: undefined })
 })
 
-describe('a change of members', () => {
+describe('a membership change', () => {
   const witnessC = { ...abc, witnesses: ['c'] }
 
   test.each<[string, Setup, MembershipTarget]>([
-    ['no voter', {}, { voters: [] }],
-    ['an invalid id', {}, { voters: ['a', 'b/c'] }],
-    ['too many members', { limits: { membersMax: 3 } }, withLearner],
-    ['a witness as a full voter', { members: witnessC }, abc],
-    ['a witness as a learner', { members: witnessC }, { voters: ['a', 'b'], learners: ['c'] }],
-    ['a full voter as a witness', {}, witnessC],
-  ])('to %s is invalid, and blocks no other', (_name, setup, target) => {
+    ['leaves no voter', {}, { voters: [] }],
+    ['contains an invalid ID', {}, { voters: ['a', 'b/c'] }],
+    ['exceeds membersMax', { limits: { membersMax: 3 } }, withLearner],
+    ['turns a witness into a full voter', { members: witnessC }, abc],
+    [
+      'turns a witness into a learner',
+      { members: witnessC },
+      { voters: ['a', 'b'], learners: ['c'] },
+    ],
+    ['turns a full voter into a witness', {}, witnessC],
+  ])('is rejected with INVALID_MEMBERSHIP if it %s', (_name, setup, target) => {
     const a = leader(setup)
     expect(a.change(target).outcome).toBe('INVALID_MEMBERSHIP')
     expect([written(a), a.change({ voters: ['a', 'b'] })]).toEqual([[], {}])
@@ -59,7 +62,7 @@ describe('a change of members', () => {
       ['2 ab/abc+()', '3 ab/+()'],
     ],
     [
-      'replaces a voter beside a learner',
+      'replaces a voter in a group with a learner',
       { members: withLearner },
       { voters: ['a', 'b', 'd'], learners: ['c', 'l'] },
       ['2 abc/+dl()', '3 abd/abc+l()', '4 abd/+cl()'],
@@ -70,7 +73,7 @@ describe('a change of members', () => {
       { voters: ['a', 'b', 'd'], witnesses: ['d'] },
       ['2 abc/+d(c)', '3 abd/abc+(cd)', '4 abd/+(d)'],
     ],
-  ])('that %s is done when its last entry commits', (_name, setup, target, entries) => {
+  ])('that %s completes when its last entry commits', (_name, setup, target, entries) => {
     const a = leader(setup)
     const change = a.change(target, 1)
     for (let turn = 0; change.outcome === undefined && turn < 100; turn++) {
@@ -82,7 +85,7 @@ describe('a change of members', () => {
     expect(a.status.commitIndex).toBe(a.status.lastIndex)
   })
 
-  test('is dropped by a leader that is new or transfers its leadership', () => {
+  test('is rejected with PROPOSAL_DROPPED right after an election or during a leadership transfer', () => {
     const [young, leaving] = [new Driven(), leader()]
     young.win()
     leaving.transfer('b')
@@ -107,7 +110,7 @@ describe('a change of members', () => {
     expect(['b', 'c', 'd']).toContain(group.leader())
   })
 
-  test('removes a lost zone while the only voter of another one waits to be readmitted', () => {
+  test("can remove the voter of a failed zone while another zone's only voter waits to be readmitted", () => {
     const options = { zones: { a: 'x', b: 'x', c: 'x', d: 'y', e: 'z' }, commitZones: 3 }
     const a = leader({ members: { voters: ['a', 'b', 'c', 'd', 'e'] }, options })
     a.answering = ['b', 'c', 'd']
@@ -118,7 +121,7 @@ describe('a change of members', () => {
     expect(removal.outcome).toBe('done')
   })
 
-  describe('while a needed zone is down', () => {
+  describe('made while a required zone is down', () => {
     function withoutZone(): Driven {
       const options = { zones: { a: 'x', b: 'x', c: 'y', l: 'y' }, commitZones: 2 }
       const a = leader({ members: withLearner, options })
@@ -127,12 +130,12 @@ describe('a change of members', () => {
       return a
     }
 
-    test.each<MembershipTarget>([
-      { voters: ['a', 'b', 'd'] },
-      { voters: ['a', 'b', 'c', 'd'] },
-      { voters: ['a', 'b', 'l'] },
-      abc,
-    ])('to %j is dropped, and does not block the removal of that zone', (target) => {
+    test.each<[string, MembershipTarget]>([
+      ["replaces the zone's voter with a new member", { voters: ['a', 'b', 'd'] }],
+      ['adds a voter', { voters: ['a', 'b', 'c', 'd'] }],
+      ["replaces the zone's voter with a learner", { voters: ['a', 'b', 'l'] }],
+      ["removes the zone's learner", abc],
+    ])('is rejected if it %s, which would block the removal of that zone', (_name, target) => {
       const a = withoutZone()
       expect([a.change(target).outcome, written(a)]).toEqual(['PROPOSAL_DROPPED', []])
       const removal = a.change({ voters: ['a', 'b'] })
@@ -140,7 +143,10 @@ describe('a change of members', () => {
       expect(removal.outcome).toBe('done')
     })
 
-    test.each([withLearner, { voters: ['a', 'b', 'c', 'l'] }])('to %j is done', (target) => {
+    test.each([
+      ['changes nothing', withLearner],
+      ['promotes a learner in that zone', { voters: ['a', 'b', 'c', 'l'] }],
+    ])('succeeds if it %s', (_name, target) => {
       const a = withoutZone()
       const change = a.change(target)
       a.settle()
@@ -148,30 +154,36 @@ describe('a change of members', () => {
     })
   })
 
-  test.each([0, 2])('conflicts with version %d, also where it would change nothing', (version) => {
+  test.each([
+    ['too low', 0],
+    ['too high', 2],
+  ])('fails with CONFLICT if expectedVersion is %s', (_name, version) => {
     const a = leader()
     expect(a.change(withLearner, version).outcome).toBe('CONFLICT')
     expect(a.change(abc, version).outcome).toBe('CONFLICT')
   })
 
   const stages: [string, MembershipTarget][] = [
-    ['in the log', withLearner],
-    ['joint', { voters: ['a'] }],
+    ['uncommitted', withLearner],
+    ['in joint consensus', { voters: ['a'] }],
     ['waiting for a new voter', { voters: ['a', 'b', 'c', 'd'] }],
-    ['waiting to be confirmed', abc],
+    ["waiting for a quorum's confirmation", abc],
   ]
 
-  test.each(stages)('that is %s excludes others, and is lost with its leader', (name, target) => {
-    const a = leader()
-    const change = a.change(target)
-    if (name === 'waiting for a new voter') a.settle()
-    expect([change.outcome, a.change(abc).outcome]).toEqual([undefined, 'CONFLICT'])
-    a.from('b', heartbeat({ term: 2 }))
-    expect(change.outcome).toBe('OUTCOME_UNKNOWN')
-    a.runTo(30_000)
-  })
+  test.each(stages)(
+    'that is %s fails with OUTCOME_UNKNOWN if the leader is deposed',
+    (name, target) => {
+      const a = leader()
+      const change = a.change(target)
+      if (name === 'waiting for a new voter') a.settle()
+      expect([change.outcome, a.change(abc).outcome]).toEqual([undefined, 'CONFLICT'])
+      a.from('b', heartbeat({ term: 2 }))
+      expect(change.outcome).toBe('OUTCOME_UNKNOWN')
+      a.runTo(30_000)
+    },
+  )
 
-  test('to the present members needs a new round and writes nothing', () => {
+  test('that changes nothing completes after a heartbeat round, without a log entry', () => {
     const a = leader()
     a.answering = []
     a.runTo(600)
@@ -182,7 +194,7 @@ describe('a change of members', () => {
     expect([change.outcome, written(a)]).toEqual(['done', []])
   })
 
-  test('to the present members is given up after readTimeoutMs', () => {
+  test('that changes nothing fails with NO_QUORUM if no voter responds within readTimeoutMs', () => {
     const a = leader({ options: { readTimeoutMs: 250 } })
     a.answering = []
     const change = a.change(abc)
@@ -192,7 +204,7 @@ describe('a change of members', () => {
     expect([change.outcome, a.change(withLearner)]).toEqual(['NO_QUORUM', {}])
   })
 
-  test('in the log is never given up, and no limit on proposals stops it', () => {
+  test('never times out once its entry is in the log', () => {
     const a = leader({ options: { checkQuorum: false }, limits: { pendingCallsMax: 1 } })
     a.answering = []
     a.propose(1)
@@ -205,9 +217,9 @@ describe('a change of members', () => {
   })
 
   test.each([
-    [false, 10_500],
-    [true, 20_500],
-  ])('whose new voter stalls, with progress before: %s, ends at %d', (progress, time) => {
+    ['makes no progress for ten election timeouts', false, 10_500],
+    ['starts to catch up and then stalls', true, 20_500],
+  ])('is abandoned if the new voter %s', (_name, progress, time) => {
     const a = leader()
     const change = a.change({ voters: ['a', 'b', 'c', 'd'] })
     const [probe] = a.take('append', 'd')
@@ -221,31 +233,28 @@ describe('a change of members', () => {
   })
 
   test.each([
-    [1, undefined],
-    [3, 'OUTCOME_UNKNOWN'],
-  ])(
-    'whose new voter gets 2 entries while the log grows by %d has outcome %s',
-    (growth, outcome) => {
-      const a = leader({ options: { promoteLagEntries: 0 }, members: withLearner })
-      a.answering = ['b', 'c']
-      for (let count = 0; count < 10; count++) a.propose(0)
-      const change = a.change({ voters: ['a', 'b', 'c', 'l'] })
-      const [probe] = a.take('append', 'l')
-      const reply = { term: 1, id: probe?.id ?? 0, ok: true, hint: 0, hintTerm: 0, blank: 0 }
-      for (let period = 1; period <= 3; period++) {
-        for (let count = 0; count < growth; count++) a.propose(0)
-        a.from('l', { type: 'appendReply', index: 2 * period, ...reply })
-        a.runTo(500 + period * 10_000)
-      }
-      expect(change.outcome).toBe(outcome)
-    },
-  )
+    ['does not time out if the new voter keeps catching up', 1, undefined],
+    ['times out if the new voter falls further behind', 3, 'OUTCOME_UNKNOWN'],
+  ])('%s while the log grows', (_name, growth, outcome) => {
+    const a = leader({ options: { promoteLagEntries: 0 }, members: withLearner })
+    a.answering = ['b', 'c']
+    for (let count = 0; count < 10; count++) a.propose(0)
+    const change = a.change({ voters: ['a', 'b', 'c', 'l'] })
+    const [probe] = a.take('append', 'l')
+    const reply = { term: 1, id: probe?.id ?? 0, ok: true, hint: 0, hintTerm: 0, blank: 0 }
+    for (let period = 1; period <= 3; period++) {
+      for (let count = 0; count < growth; count++) a.propose(0)
+      a.from('l', { type: 'appendReply', index: 2 * period, ...reply })
+      a.runTo(500 + period * 10_000)
+    }
+    expect(change.outcome).toBe(outcome)
+  })
 
   test.each([
-    [undefined, 1_024],
-    [3, 3],
-    [0, 0],
-  ])('with promoteLagEntries %s promotes a learner that lacks %d', (promoteLagEntries, lag) => {
+    ['lags by at most 1,024 entries by default', undefined, 1_024],
+    ['lags by at most promoteLagEntries entries', 3, 3],
+    ['has every entry when promoteLagEntries is 0', 0, 0],
+  ])('promotes a learner only if it %s', (_name, promoteLagEntries, lag) => {
     const voters = [lag, lag + 1].map((missing) => {
       const a = leader({ options: { promoteLagEntries }, members: withLearner })
       for (let count = 0; count < missing; count++) a.propose(0)
@@ -255,7 +264,7 @@ describe('a change of members', () => {
     expect(voters).toEqual([4, 3])
   })
 
-  test('sends a removed member its removal, and nothing after it', () => {
+  test('that removes a member is the last entry sent to that member', () => {
     const a = leader()
     a.change({ voters: ['a', 'b'] })
     expect(a.take('append', 'c')).toMatchObject([{ entries: [{ index: 2, kind: 'membership' }] }])
@@ -265,7 +274,7 @@ describe('a change of members', () => {
     expect(a.status.peers.map(({ id }) => id)).toEqual(['b'])
   })
 
-  test('that demotes the leader ends with a successor that knows of the commit', () => {
+  test('that demotes the leader completes, announces the commit and then transfers leadership', () => {
     const a = leader()
     const change = a.change({ voters: ['b', 'c'], learners: ['a'] })
     a.sync()
@@ -278,18 +287,23 @@ describe('a change of members', () => {
   })
 })
 
-describe('a transfer of leadership', () => {
+describe('a leadership transfer', () => {
   const asked = (a: Driven): string[] => a.take('timeoutNow').map(({ to }) => to)
   const mixed = { voters: ['a', 'b', 'c', 'w'], witnesses: ['w'], learners: ['l'] }
 
-  test.each(['w', 'l', 'x', 'c'])('to %s, which cannot lead, is invalid', (to) => {
+  test.each([
+    ['a witness', 'w'],
+    ['a learner', 'l'],
+    ['not a member', 'x'],
+    ['a voter that lost its disk', 'c'],
+  ])('fails with INVALID_ARGUMENT if the target is %s', (_name, to) => {
     const a = leader({ members: mixed })
     a.reports = { c: { blank: 7 } }
     a.runTo(600)
     expect([a.transfer(to).outcome, a.propose(1)]).toEqual(['INVALID_ARGUMENT', {}])
   })
 
-  test('without a target is invalid where no other voter can lead or answers', () => {
+  test('without a target fails with INVALID_ARGUMENT if no responding voter can lead', () => {
     const a = leader({ members: mixed })
     a.answering = ['w', 'l']
     a.runTo(1_499)
@@ -298,12 +312,12 @@ describe('a transfer of leadership', () => {
     expect(leader({ members: { voters: ['a'] } }).transfer().outcome).toBe('INVALID_ARGUMENT')
   })
 
-  test('to the leader itself is done at once', () => {
+  test('to the leader itself completes at once', () => {
     const a = leader()
     expect([a.transfer('a').outcome, a.propose(1), asked(a)]).toEqual(['done', {}, []])
   })
 
-  test('asks its target once, when that has the whole log', () => {
+  test('sends timeoutNow only once, when the target has the whole log', () => {
     const a = leader()
     a.propose(1)
     a.transfer('b')
@@ -314,7 +328,7 @@ describe('a transfer of leadership', () => {
     expect(asked(a)).toEqual(['b'])
   })
 
-  test('excludes proposals and other transfers for one election timeout', () => {
+  test('blocks proposals and other transfers for at most one election timeout', () => {
     const a = leader()
     a.runTo(510)
     const transfer = a.transfer('b')
@@ -329,9 +343,9 @@ describe('a transfer of leadership', () => {
   })
 
   test.each([
-    [true, undefined],
-    [false, 2],
-  ])('suspends the lease; after a target that was asked: %s, a read gives %s', (told, index) => {
+    ['leaves lease reads disabled if timeoutNow was sent', true, undefined],
+    ['allows lease reads again if timeoutNow was never sent', false, 2],
+  ])('that times out %s', (_name, told, index) => {
     const a = leader()
     a.answering = ['b']
     if (!told) a.propose(1)
@@ -343,11 +357,21 @@ describe('a transfer of leadership', () => {
     expect(a.read('lease').outcome).toBe(index)
   })
 
-  test.each<[string | undefined, string, Call]>([
-    ['b', 'b', { outcome: 'done' }],
-    ['b', 'c', { outcome: 'UNAVAILABLE', leader: 'c' }],
-    [undefined, 'c', { outcome: 'done' }],
-  ])('to %s ends when %s leads', (to, winner, result) => {
+  test.each<[string, string | undefined, string, Call]>([
+    ['succeeds if the requested target wins the election', 'b', 'b', { outcome: 'done' }],
+    [
+      'fails with UNAVAILABLE if a voter other than the target wins the election',
+      'b',
+      'c',
+      { outcome: 'UNAVAILABLE', leader: 'c' },
+    ],
+    [
+      'without a target succeeds whichever other voter wins the election',
+      undefined,
+      'c',
+      { outcome: 'done' },
+    ],
+  ])('%s', (_name, to, winner, result) => {
     const a = leader()
     const transfer = a.transfer(to)
     a.from(winner, vote({ candidate: winner, transfer: true }))
@@ -357,7 +381,7 @@ describe('a transfer of leadership', () => {
     a.runTo(5_000)
   })
 
-  test('times out at a former leader that finds no next one', () => {
+  test('times out if the former leader hears from no successor', () => {
     const a = leader()
     const transfer = a.transfer('b')
     a.from('b', vote({ candidate: 'b', transfer: true }))
@@ -368,9 +392,9 @@ describe('a transfer of leadership', () => {
   })
 
   test.each([
-    [1, 'c'],
-    [0, 'b'],
-  ])('without a target prefers the longest log, of priority %d: %s', (priority, chosen) => {
+    ['chooses the most up-to-date voter', 1, 'c'],
+    ['skips the most up-to-date voter if that voter has priority 0', 0, 'b'],
+  ])('without a target %s', (_name, priority, chosen) => {
     const a = leader()
     a.reports = { c: { priority } }
     a.runTo(600)
@@ -382,9 +406,9 @@ describe('a transfer of leadership', () => {
   })
 
   test.each([
-    [undefined, ['b', 'c']],
-    ['b', ['b']],
-  ])('to %s, where b does not answer, asks %j', (to, expected) => {
+    ['without a target tries another voter if the first does not respond', undefined, ['b', 'c']],
+    ['to a named target tries no other voter if the target does not respond', 'b', ['b']],
+  ])('%s', (_name, to, expected) => {
     const a = leader()
     a.answering = ['c']
     a.transfer(to)
@@ -392,7 +416,7 @@ describe('a transfer of leadership', () => {
     expect(asked(a)).toEqual(expected)
   })
 
-  test('makes its target campaign at once, without a pre-vote, whatever its priority', () => {
+  test('makes the target campaign without a pre-vote, even if the target has priority 0', () => {
     const a = follower({ options: { priority: 0 } })
     a.from('b', { type: 'timeoutNow', term: 0 })
     expect(a.take('vote')).toEqual([])
@@ -400,10 +424,10 @@ describe('a transfer of leadership', () => {
     expect(a.take('vote', 'c')).toMatchObject([{ term: 2, pre: false, transfer: true }])
   })
 
-  describe('without a call', () => {
+  describe('that the leader starts by itself', () => {
     const four = { voters: ['a', 'b', 'c', 'd'] }
 
-    test('goes to the highest priority after two timeouts, and is repeated after ten', () => {
+    test('goes to the voter with the highest priority', () => {
       const a = leader({ members: four, options: { hibernateAfterMs: 0 } })
       a.reports = { b: { priority: 2 }, c: { priority: 9 }, d: { priority: 5 } }
       const found = [2_499, 2_500, 12_499, 12_500].map((time) => {
@@ -425,9 +449,9 @@ describe('a transfer of leadership', () => {
     }
 
     test.each([
-      [false, [10, 20, 40, 80, 160, 160]],
-      [true, [10, 10, 10, 10, 10, 10]],
-    ])('pauses after each failure, where the leader avoids leading: %s', (avoids, pauses) => {
+      ['by default', false, [10, 20, 40, 80, 160, 160]],
+      ['unless the leader is told to avoid leading', true, [10, 10, 10, 10, 10, 10]],
+    ])('is retried with a growing delay %s', (_name, avoids, pauses) => {
       const options = { electionTimeoutMs: 300, heartbeatIntervalMs: 100, hibernateAfterMs: 0 }
       const a = leader({ options })
       a.reports = { b: { priority: 2 } }
@@ -437,9 +461,9 @@ describe('a transfer of leadership', () => {
     })
 
     test.each([
-      [false, [10, 20, 40]],
-      [true, [10, 10, 10]],
-    ])('from priority 0 (leader to avoid: %s) is repeated after %j timeouts', (avoids, pauses) => {
+      ['with a growing delay by default', false, [10, 20, 40]],
+      ['at a fixed interval if the leader is told to avoid leading', true, [10, 10, 10]],
+    ])('because it has priority 0 is retried %s', (_name, avoids, pauses) => {
       const options = { priority: 0, electionTimeoutMs: 300, hibernateAfterMs: 0 }
       const a = new Driven({ options })
       a.from('b', { type: 'timeoutNow', term: 0 })
@@ -459,11 +483,19 @@ describe('a transfer of leadership', () => {
     })
 
     test.each<[string, (a: Driven) => unknown, string[]]>([
-      ['is ready', () => {}, ['b']],
-      ['has the same priority', (a) => (a.reports = { b: { priority: 3 } }), []],
-      ['missed two heartbeats', (a) => (a.answering = ['c']), []],
-      ['waits beside a change', (a) => a.change({ voters: ['a', 'b', 'c', 'd'] }), []],
-    ])('to a voter that %s', (_name, disturb, expected) => {
+      ['goes to a responsive voter of higher priority', () => {}, ['b']],
+      [
+        'does not go to a voter of the same priority',
+        (a) => (a.reports = { b: { priority: 3 } }),
+        [],
+      ],
+      ['does not go to a voter that missed two heartbeats', (a) => (a.answering = ['c']), []],
+      [
+        'does not begin while a membership change is pending',
+        (a) => a.change({ voters: ['a', 'b', 'c', 'd'] }),
+        [],
+      ],
+    ])('%s', (_name, disturb, expected) => {
       const a = leader({ options: { priority: 3 } })
       a.reports = { b: { priority: 4 } }
       a.runTo(2_300)
@@ -472,7 +504,7 @@ describe('a transfer of leadership', () => {
       expect(asked(a)).toEqual(expected)
     })
 
-    test('refuses no proposal for a voter that lacks entries', () => {
+    test('does not block proposals while the preferred voter lacks entries', () => {
       const a = leader()
       a.reports = { b: { priority: 4 } }
       a.runTo(2_400)
@@ -482,9 +514,9 @@ describe('a transfer of leadership', () => {
     })
 
     test.each([
-      [1, ['c']],
-      [0, []],
-    ])('leaves a leader that avoids leading for a priority of %d', (priority, expected) => {
+      ['goes to a lower-priority voter if the leader is told to avoid leading', 1, ['c']],
+      ['does not go to a voter of priority 0, even if the leader is told to avoid leading', 0, []],
+    ])('%s', (_name, priority, expected) => {
       const a = leader({ options: { priority: 9 } })
       a.reports = { b: { priority: 0 }, c: { priority } }
       a.core.avoidLeading?.(true)
@@ -492,11 +524,21 @@ describe('a transfer of leadership', () => {
       expect(asked(a)).toEqual(expected)
     })
 
-    test.each<[string[], number, string[]]>([
-      [['b'], 1, ['b']],
-      [['b'], 0, []],
-      [['b', 'c'], 1, []],
-    ])('for a member without a leader: %j answer, priority %d', (answering, priority, expected) => {
+    test.each<[string, string[], number, string[]]>([
+      ['goes to a voter that reaches a member which the leader cannot reach', ['b'], 1, ['b']],
+      [
+        'does not go to a voter of priority 0, even if only that voter reaches a cut-off member',
+        ['b'],
+        0,
+        [],
+      ],
+      [
+        'does not begin if a member reported as cut off still responds to the leader',
+        ['b', 'c'],
+        1,
+        [],
+      ],
+    ])('%s', (_name, answering, priority, expected) => {
       const a = leader()
       a.answering = answering
       a.reports = { b: { priority, starved: ['c'] } }
@@ -506,22 +548,22 @@ describe('a transfer of leadership', () => {
   })
 })
 
-test('a transfer to a witness is invalid also while a change of members is not committed', () => {
+test('a leadership transfer to a witness fails with INVALID_ARGUMENT, even during a membership change', () => {
   const members = { ...abc, witnesses: ['c'] }
   const a = leader({ members })
   a.change({ ...members, learners: ['l'] })
   expect([a.transfer('c').outcome, a.propose(1)]).toEqual(['INVALID_ARGUMENT', {}])
 })
 
-describe('with commitSlack, a leader whose successor could not be elected', () => {
+describe('with commitSlack, the leader of five voters', () => {
   const five = { voters: ['a', 'b', 'c', 'd', 'e'] }
   const options = { commitSlack: 1 }
 
   test.each<[string, (a: Driven) => unknown]>([
     ['on request', (a) => a.transfer('b')],
     ['to a preferred voter', (a) => (a.reports = { b: { priority: 2 } })],
-    ['from a drained host', (a) => a.core.avoidLeading?.(true)],
-  ])('makes no transfer %s, and goes on with writes', (_name, cause) => {
+    ['when told to avoid leading', (a) => a.core.avoidLeading?.(true)],
+  ])('does not transfer leadership %s if it reaches no election quorum', (_name, cause) => {
     const a = leader({ members: five, options })
     a.answering = ['b', 'c']
     a.runTo(2_000)
@@ -530,7 +572,7 @@ describe('with commitSlack, a leader whose successor could not be elected', () =
     expect([a.take('timeoutNow'), a.propose(1)]).toEqual([[], {}])
   })
 
-  test('stops no writes for a follower that lacks only the latest entry', () => {
+  test('keeps accepting writes while a follower lacks only the latest entry', () => {
     const a = leader({ members: five, options })
     a.answering = ['b', 'c']
     a.runTo(3_000)
@@ -542,11 +584,21 @@ describe('with commitSlack, a leader whose successor could not be elected', () =
   })
 
   test.each<[string, Driven['reports'], string[], number]>([
-    ['answers', {}, ['b', 'c', 'd'], 1],
-    ['reaches only the successor', { b: { starved: ['d'] } }, ['b', 'c'], 1],
-    ['has lost its disk', { d: { blank: 7 } }, ['b', 'c', 'd'], 0],
-    ['went down while the group slept', {}, ['b', 'c'], 0],
-  ])('counts a fourth voter only if it can vote: it %s', (_name, reports, answering, asked) => {
+    ['hands over if three other voters respond', {}, ['b', 'c', 'd'], 1],
+    [
+      'hands over if two other voters respond and the successor reaches a third',
+      { b: { starved: ['d'] } },
+      ['b', 'c'],
+      1,
+    ],
+    [
+      'does not hand over if one of the three responding voters has lost its disk',
+      { d: { blank: 7 } },
+      ['b', 'c', 'd'],
+      0,
+    ],
+    ['does not hand over if two voters crashed while the group hibernated', {}, ['b', 'c'], 0],
+  ])('%s', (_name, reports, answering, asked) => {
     const a = leader({ members: five, options })
     a.runTo(15_000)
     Object.assign(a, { reports, answering })

@@ -1,11 +1,11 @@
-// With `commitZones`, a leader that misses a needed zone begins nothing by itself that would prevent the removal of
-// that zone.
+// With `commitZones`, a leader that cannot reach a required zone starts nothing that would block the removal of that
+// zone.
 import { expect, test } from 'vitest'
 import { abc, leader } from '../support/driven.ts'
 
 const options = { zones: { a: 'x', b: 'x', c: 'y', l: 'y' }, commitZones: 2 }
 
-test('a replacement ends if a needed zone is lost while the new voter catches up', () => {
+test('replacing a voter fails with OUTCOME_UNKNOWN if a required zone is lost while the new voter catches up', () => {
   const a = leader({ options })
   const replacement = a.change({ voters: ['a', 'b', 'l'] })
   a.settle()
@@ -18,7 +18,7 @@ test('a replacement ends if a needed zone is lost while the new voter catches up
   expect([replacement.outcome, promotion.outcome]).toEqual(['OUTCOME_UNKNOWN', 'done'])
 })
 
-test('a leader transfers to a preferred voter only once a needed zone is back', () => {
+test('a leader transfers leadership to a higher-priority voter only once a required zone is reachable again', () => {
   const a = leader({ options })
   a.answering = ['b']
   a.runTo(3_000)

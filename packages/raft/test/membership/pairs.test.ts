@@ -1,4 +1,4 @@
-// Groups of two in which one loses what it had, one case after the other.
+// Runs each scenario in which one of two voters loses its data.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { pairs } from '../support/pairs.ts'

@@ -1,5 +1,4 @@
-// Quorum arithmetic against counting every subset: what elects must meet what commits, whatever the
-// options, and an index is committable exactly where some committing set has reached it.
+// Election and commit quorums, compared with an enumeration of all subsets of the voters.
 import type { Membership, NodeId } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
@@ -37,7 +36,7 @@ function optionsOf(slack: number, zones = {}, commitZones = 1): ResolvedOptions 
   return resolveOptions({ commitSlack: slack, zones, commitZones })
 }
 
-test('every set that elects meets every set that commits, and every other that elects', () => {
+test('every election quorum overlaps every commit quorum and every other election quorum', () => {
   for (let count = 1; count <= 7; count++) {
     for (let slack = 0; slack <= 3; slack++) {
       const options = optionsOf(slack)
@@ -56,12 +55,12 @@ test.each([
   [4, 3],
   [5, 3],
   [6, 4],
-])('of %i voters, %i commit and elect', (voters, need) => {
+])('a group of size %i needs a quorum of %i to commit or to elect a leader', (voters, need) => {
   expect(commitQuorum(voters, optionsOf(0))).toBe(need)
   expect(electionQuorum(voters, optionsOf(0))).toBe(need)
 })
 
-describe('against every subset', () => {
+describe('quorum rules:', () => {
   const commits = (
     ids: readonly NodeId[],
     held: readonly NodeId[],
@@ -76,7 +75,7 @@ describe('against every subset', () => {
     )
   }
 
-  test('an index is committable exactly where a committing set of both halves holds it', () => {
+  test('an index is committable exactly if a commit quorum stores it among both the old and the new voters', () => {
     const reached = fc.array(fc.integer({ min: 0, max: 6 }), { minLength: 7, maxLength: 7 })
     fc.assert(
       fc.property(shape, reached, ({ voters, outgoing, slack, zones, commitZones }, at) => {
@@ -95,7 +94,7 @@ describe('against every subset', () => {
     )
   })
 
-  test('an election stands as the best and the worst that outstanding votes can make of it', () => {
+  test('the outcome of an election (won, lost or pending) matches a brute-force model', () => {
     const answers = fc.array(fc.constantFrom(true, false, undefined), {
       minLength: 7,
       maxLength: 7,
@@ -117,7 +116,7 @@ describe('against every subset', () => {
     )
   })
 
-  test('two sets that elect, and one that commits, always have a voter in common', () => {
+  test('among five voters, every election quorum overlaps every other quorum', () => {
     for (const slack of [0, 1, 2]) {
       const options = optionsOf(slack)
       const ids = names.slice(0, 5)

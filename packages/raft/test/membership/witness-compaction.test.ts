@@ -3,7 +3,7 @@ import { noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { elect, groupOf, live, put } from '../scenarios/scenarios.ts'
 
-test('a read from before a learner became a witness gets its command from a restarted leader', () => {
+test('a restarted leader still sends earlier commands to a learner that has since become a witness', () => {
   const members = { voters: ['a', 'b', 'c'], learners: ['w'] }
   const group = groupOf({ tracer: noTracer }, members)
   elect(group, 'a')

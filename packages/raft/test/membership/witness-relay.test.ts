@@ -3,7 +3,7 @@ import { noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { elect, groupOf, live, put } from '../scenarios/scenarios.ts'
 
-test('a voter that reaches only a witness does not keep the others from electing a leader', () => {
+test('a voter connected only to a witness does not prevent the others from electing a leader', () => {
   const members = { voters: ['a', 'b', 'c', 'd', 'e'], witnesses: ['e'] }
   const options = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 }
   const own = { a: { priority: 0 }, b: { priority: 0 } }
@@ -22,7 +22,7 @@ test('a voter that reaches only a witness does not keep the others from electing
   put(group, 'c', 'y')
 })
 
-test('a witness of nine voters relays for a voter whose entries reach the others over a neighbour', () => {
+test('among nine partly connected voters, a witness relays votes so that a leader can be elected', () => {
   const members = { voters: 'abcdefghi'.split(''), witnesses: ['i'] }
   const options = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 }
   const group = groupOf({ tracer: noTracer }, members, options)

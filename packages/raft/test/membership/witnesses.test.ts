@@ -1,4 +1,4 @@
-// Witnesses that come, go and return, one case after the other.
+// Runs each scenario in which witnesses are added, removed or converted.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { witnesses } from '../support/witnesses.ts'

@@ -1,5 +1,4 @@
-// What is damaged on disk, before, across and after the snapshot: what the replica still counts as acknowledged,
-// and what it writes over.
+// Voting and repair at a replica whose log has unreadable entries before, across or after its snapshot index.
 import type {
   ConsensusCore,
   ConsensusInit,
@@ -120,24 +119,21 @@ function joined(faulty: readonly IndexRange[]): ConsensusCore<RaftMessage> {
 }
 
 test.each<[string, readonly IndexRange[]]>([
-  ['sound', []],
-  ['damaged where it says that the replica is not alone', [{ first: 2, last: 2 }]],
-])(
-  'a replica that starts again gives no vote while its leader may hold a lease: a log that is %s',
-  (_what, faulty) => {
-    const core = joined(faulty)
-    const request = { type: 'vote', term: 3, pre: false, transfer: false, relay: false } as const
-    const message = { ...request, candidate: 'c', lastIndex: 3, lastTerm: 2 } as const
-    const votesAt = (now: number): boolean =>
-      core
-        .step({ type: 'receive', from: 'c', message }, now)
-        .sendAfterPersist.some(({ message: reply }) => reply.type === 'voteReply' && reply.granted)
-    expect(votesAt(10)).toBe(false)
-    expect(votesAt(1_100)).toBe(true)
-  },
-)
+  ['if its own log is intact', []],
+  ['even if the entry that added the other voters is damaged', [{ first: 2, last: 2 }]],
+])('a restarted replica grants no vote while the leader may hold a lease, %s', (_what, faulty) => {
+  const core = joined(faulty)
+  const request = { type: 'vote', term: 3, pre: false, transfer: false, relay: false } as const
+  const message = { ...request, candidate: 'c', lastIndex: 3, lastTerm: 2 } as const
+  const votesAt = (now: number): boolean =>
+    core
+      .step({ type: 'receive', from: 'c', message }, now)
+      .sendAfterPersist.some(({ message: reply }) => reply.type === 'voteReply' && reply.granted)
+  expect(votesAt(10)).toBe(false)
+  expect(votesAt(1_100)).toBe(true)
+})
 
-test('a follower whose log was damaged gets its entries back though no client writes', () => {
+test('a follower with a damaged log gets its entries back even if no client writes', () => {
   const consensus = raft({ hibernateAfterMs: 0 })
   let faulty: readonly IndexRange[] = []
   const group: Group = new CoreCluster({
@@ -162,9 +158,12 @@ test('a follower whose log was damaged gets its entries back though no client wr
   expect(group.replica('b').appliedIndex).toBe(4)
 })
 
-test.each([1, 3])(
-  'a member whose log has lost that it joined is found in a group that sleeps: from entry %i',
-  (first) => {
+test.each([
+  ['the rest of its log', 1],
+  ['all later entries', 3],
+])(
+  'a member rejoins a hibernating group even if the entry that added it is damaged, along with %s',
+  (_name, first) => {
     const consensus = raft({ hibernateAfterMs: 500 })
     let faulty: readonly IndexRange[] = []
     const group: Group = new CoreCluster({
@@ -206,28 +205,29 @@ test.each([1, 3])(
   },
 )
 
-describe('damage before the snapshot costs nothing', () => {
-  test.each([[{ first: 1, last: 1 }], [{ first: 2, last: 3 }], [{ first: 3, last: 3 }]])(
-    '%o',
-    (range) => {
-      const { core, votes, campaigns } = start(3, [range])
-      expect(core.status()).toMatchObject({ firstIndex: 4, lastIndex: 6, commitIndex: 3 })
-      expect(core.appliedPosition()).toMatchObject({ index: 3, epoch: 1 })
-      expect(votes(5)).toBe(false)
-      expect(votes(6)).toBe(true)
-      expect(campaigns()).toBe(true)
-    },
-  )
+describe('damaged entries that a snapshot covers do not affect voting or campaigning', () => {
+  test.each([
+    ['the first entry of the log', { first: 1, last: 1 }],
+    ['the last two entries in the snapshot', { first: 2, last: 3 }],
+    ['the last entry in the snapshot', { first: 3, last: 3 }],
+  ])('when the damaged range is %s', (_name, range) => {
+    const { core, votes, campaigns } = start(3, [range])
+    expect(core.status()).toMatchObject({ firstIndex: 4, lastIndex: 6, commitIndex: 3 })
+    expect(core.appliedPosition()).toMatchObject({ index: 3, epoch: 1 })
+    expect(votes(5)).toBe(false)
+    expect(votes(6)).toBe(true)
+    expect(campaigns()).toBe(true)
+  })
 })
 
-describe('damage after it, or across its end, is refilled, and what was there counts as acknowledged', () => {
+describe('until its log is repaired, a replica does not campaign, and refuses to vote for a shorter log if the damage is', () => {
   test.each<[string, readonly IndexRange[], number]>([
-    ['after', [{ first: 5, last: 5 }], 4],
-    ['right after', [{ first: 4, last: 4 }], 3],
-    ['across', [{ first: 2, last: 4 }], 3],
-    ['all of it', [{ first: 1, last: 6 }], 3],
+    ['after its snapshot', [{ first: 5, last: 5 }], 4],
+    ['directly after its snapshot', [{ first: 4, last: 4 }], 3],
+    ['across its snapshot index', [{ first: 2, last: 4 }], 3],
+    ['in the whole log', [{ first: 1, last: 6 }], 3],
     [
-      'before and after',
+      'both before and after its snapshot index',
       [
         { first: 1, last: 2 },
         { first: 6, last: 6 },
@@ -251,7 +251,7 @@ describe('damage after it, or across its end, is refilled, and what was there co
   })
 })
 
-test('a last entry that cannot be read asks no more of a candidate at the next start', () => {
+test('a restart does not change which candidates a replica with an unreadable last entry votes for', () => {
   const faulty = [{ first: 6, last: 6 }]
   const before = { ...noHardState, term: 1, commit: 3, initial: members }
   const { receive } = start(0, faulty, 3, 0, { hardState: encode(hardStateCodec, before) })
@@ -269,7 +269,7 @@ test('a last entry that cannot be read asks no more of a candidate at the next s
   expect(again.votes(6)).toBe(true)
 })
 
-test('a snapshot that contradicts what is left takes that and the damage behind it away', () => {
+test('installing a snapshot that conflicts with the log removes both the conflicting and the damaged entries', () => {
   const { core, receive } = start(0, [{ first: 5, last: 6 }], 2)
   expect(core.status()).toMatchObject({ firstIndex: 1, lastIndex: 4, commitIndex: 2 })
   const snapshot = snapshotAt(4, 2)
@@ -280,7 +280,7 @@ test('a snapshot that contradicts what is left takes that and the damage behind 
   expect(core.status()).toMatchObject({ firstIndex: 5, lastIndex: 4 })
 })
 
-test('a state that is ahead of a damaged log is not set back by a snapshot of less', () => {
+test('a state machine that is ahead of a damaged log is not rolled back by an older snapshot', () => {
   const { core, receive } = start(3, [{ first: 5, last: 6 }], 6, 6)
   expect(core.status()).toMatchObject({ lastIndex: 4, commitIndex: 4, appliedIndex: 6 })
   const snapshot = snapshotAt(5, 1)
@@ -299,7 +299,7 @@ test('a state that is ahead of a damaged log is not set back by a snapshot of le
   expect(done.apply.map(({ index }) => index)).toEqual([7])
 })
 
-test('a state that is ahead of a damaged log says where a snapshot would stand, and starts again', () => {
+test('a replica whose state machine is ahead of its damaged log can restart during the repair', () => {
   const { core, receive } = start(0, [{ first: 5, last: 6 }], 6, 6)
   expect(core.status()).toMatchObject({ lastIndex: 4, appliedIndex: 6 })
   expect(core.appliedPosition()).toMatchObject({ index: 0 })
@@ -310,7 +310,7 @@ test('a state that is ahead of a damaged log says where a snapshot would stand, 
   expect(again.core.status()).toMatchObject({ lastIndex: 5, appliedIndex: 6 })
 })
 
-test('a conflict before the damage is cut back, and the damage with it', () => {
+test('a conflicting append also truncates the damaged entries after the conflict', () => {
   const { core, receive } = start(0, [{ first: 5, last: 6 }], 2)
   const { persist } = receive('c', append(20, [2, 1], entriesOf(3, 20)))
   expect(persist).toMatchObject({ truncateFrom: 3, append: [{ index: 3, epoch: 20 }] })
@@ -318,9 +318,17 @@ test('a conflict before the damage is cut back, and the damage with it', () => {
 })
 
 test.each([
-  ['conflicts with a readable entry votes for an equal log', 3, true],
-  ['may be followed by the lost entries votes for no shorter log', 4, false],
-])('a replica whose repair %s', (_, prevIndex, granted) => {
+  [
+    'votes for an equal log if its damaged entries are known to be obsolete (a new entry overwrites the log before the damage)',
+    3,
+    true,
+  ],
+  [
+    'refuses to vote for an equal log if its damaged entries are not known to be obsolete (a new entry only replaces the first of them)',
+    4,
+    false,
+  ],
+])('a replica %s', (_, prevIndex, granted) => {
   const { receive } = start(0, [{ first: 5, last: 6 }])
   const index = prevIndex + 1
   const entries = [{ index, epoch: 2, kind: 'noop', payload: new Uint8Array(0) } as const]
@@ -332,14 +340,23 @@ test.each([
     relay: false,
     candidate: 'b',
   } as const
-  const { sendAfterPersist } = receive('b', { ...request, term: 9, lastIndex: index, lastTerm: 2 })
+  const { sendAfterPersist } = receive('b', {
+    ...request,
+    term: 9,
+    lastIndex: index,
+    lastTerm: 2,
+  })
   expect(sendAfterPersist.map(({ message }) => message)).toMatchObject([{ granted }])
 })
 
 test.each([
-  ['conflicts with a readable entry votes for an equal log', 4, true],
-  ['may be followed by the lost entries votes for no shorter log', 5, false],
-])('a replica whose snapshot %s', (_, index, granted) => {
+  ['votes for an equal log if a new snapshot shows that its damaged entries are obsolete', 4, true],
+  [
+    'refuses to vote for an equal log if a new snapshot covers only the first of its damaged entries',
+    5,
+    false,
+  ],
+])('a replica %s', (_, index, granted) => {
   const { core, receive } = start(0, [{ first: 5, last: 6 }])
   const snapshot = snapshotAt(index, 2)
   receive('c', { type: 'snapshotOffer', term: 2, id: 1, snapshot, others: [] })
@@ -349,7 +366,7 @@ test.each([
   expect(sendAfterPersist.map(({ message }) => message)).toMatchObject([{ granted }])
 })
 
-test('a voter that a snapshot has repaired with a shorter log helps to replace its leader', () => {
+test('a voter whose damaged log was replaced by a snapshot at a lower index votes in the next election', () => {
   const group: Group = new CoreCluster({ consensus: raft(), members: { voters: ['a', 'b', 'c'] } })
   elect(group, 'a')
   group.partition(['a'], ['b', 'c'])
@@ -381,42 +398,45 @@ function withKnownTerms(voters: readonly NodeId[]): Group {
   return new CoreCluster({ consensus: { ...consensus, create }, members: { voters } })
 }
 
-describe('an unreadable last entry whose term the storage knows', () => {
+describe('an unreadable last entry whose term is known', () => {
   test.each([
     ['two voters', ['a', 'b']],
     ['two of three voters', ['a', 'b', 'c']],
-  ])('does not stop %s after a term without entries', (_, voters) => {
-    const group = withKnownTerms(voters)
-    elect(group, 'a')
-    put(group, 'a', 'x')
-    // The power fails when b has stored the term of its election, and no entry of that term.
-    group.transfer('a', 'b')
-    for (const flight of group.matching({ to: 'b' })) group.deliver(flight)
-    group.persist('b')
-    expect(group.replica('b').running.status()).toMatchObject({ epoch: 2, lastIndex: 2 })
-    for (const id of voters) group.crash(id)
-    for (const flight of group.matching()) group.drop(flight)
-    group.damage('b', 2)
-    for (const id of ['a', 'b']) group.restart(id)
-    live(group, 10_000)
-    expect(group.leader()).toBe('a')
-    put(group, 'a', 'y')
-    expect(group.replica('b').appliedIndex).toBe(4)
-  })
+  ])(
+    'does not prevent an election among %s after a crash in a term without entries',
+    (_, voters) => {
+      const group = withKnownTerms(voters)
+      elect(group, 'a')
+      put(group, 'a', 'x')
+      // The power fails when b has stored the term of its election, and no entry of that term.
+      group.transfer('a', 'b')
+      for (const flight of group.matching({ to: 'b' })) group.deliver(flight)
+      group.persist('b')
+      expect(group.replica('b').running.status()).toMatchObject({ epoch: 2, lastIndex: 2 })
+      for (const id of voters) group.crash(id)
+      for (const flight of group.matching()) group.drop(flight)
+      group.damage('b', 2)
+      for (const id of ['a', 'b']) group.restart(id)
+      live(group, 10_000)
+      expect(group.leader()).toBe('a')
+      put(group, 'a', 'y')
+      expect(group.replica('b').appliedIndex).toBe(4)
+    },
+  )
 
-  test('keeps the vote from a log that lacks it', () => {
+  test('makes the replica refuse its vote to a candidate that lacks the entry', () => {
     const { votes } = start(0, [{ first: 6, last: 6 }], 3, 0, { lastEpochKnown: true })
     expect([votes(5), votes(6)]).toEqual([false, true])
   })
 
-  test("is forgotten once a later leader's shorter log has replaced it", () => {
+  test('no longer keeps the replica from campaigning once a later leader overwrites the entry', () => {
     const { receive, campaigns } = start(0, [{ first: 5, last: 6 }], 3, 0, { lastEpochKnown: true })
     receive('c', append(2, [4, 1], entriesOf(5, 2)))
     expect(campaigns()).toBe(true)
   })
 })
 
-test('an unreadable last entry of an unknown term may be of the current one', () => {
+test('when voting, a replica assumes that an unreadable last entry of unknown term is from the current term', () => {
   expect(start(0, [{ first: 6, last: 6 }]).votes(6)).toBe(false)
 })
 
@@ -435,58 +455,67 @@ describe('a replica that does not know the members of a hibernating group', () =
     return group
   }
 
-  test.each(['damaged', 'empty'])('asks again after a lost message, if it is %s', (kind) => {
-    const group = replaced()
-    if (kind === 'damaged') group.damage('c', 2)
-    else group.loseDisk('c')
-    group.restart('c')
-    for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
-    for (const flight of group.matching()) group.drop(flight)
-    live(group, 4_000)
-    expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
-  })
+  test.each(['damaged', 'empty'])(
+    'asks for the members again after its request is lost, if its log is %s',
+    (kind) => {
+      const group = replaced()
+      if (kind === 'damaged') group.damage('c', 2)
+      else group.loseDisk('c')
+      group.restart('c')
+      for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
+      for (const flight of group.matching()) group.drop(flight)
+      live(group, 4_000)
+      expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
+    },
+  )
 
-  test.each(['damaged', 'empty'])('asks again after a late heartbeat, if it is %s', (kind) => {
-    const group = replaced()
-    group.read('d')
-    const [late] = group.matching({ to: 'c' })
-    live(group, 1_000)
-    if (kind === 'damaged') group.damage('c', 2)
-    else group.loseDisk('c')
-    group.restart('c')
-    for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
-    group.step('c', { type: 'receive', from: 'd', message: late?.message as RaftMessage })
-    expect(group.replica('c').running.status().leader).toBe('d')
-    // Only the leader can be asked.
-    group.crash('e')
-    group.persist('c')
-    for (const flight of group.matching()) group.drop(flight)
-    live(group, 4_000)
-    expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
-  })
+  test.each(['damaged', 'empty'])(
+    'asks for the members again after a late heartbeat, if its log is %s',
+    (kind) => {
+      const group = replaced()
+      group.read('d')
+      const [late] = group.matching({ to: 'c' })
+      live(group, 1_000)
+      if (kind === 'damaged') group.damage('c', 2)
+      else group.loseDisk('c')
+      group.restart('c')
+      for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
+      group.step('c', { type: 'receive', from: 'd', message: late?.message as RaftMessage })
+      expect(group.replica('c').running.status().leader).toBe('d')
+      // Only the leader can be asked.
+      group.crash('e')
+      group.persist('c')
+      for (const flight of group.matching()) group.drop(flight)
+      live(group, 4_000)
+      expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
+    },
+  )
 
-  test.each(['damaged', 'empty'])('asks again after late entries, if it is %s', (kind) => {
-    const group: Group = new CoreCluster({ consensus: raft({ hibernateAfterMs: 500 }), members })
-    const sent: RaftMessage[] = []
-    group.watch = (event) => {
-      if (event.type === 'send' && event.message.to === 'c') sent.push(event.message.message)
-    }
-    elect(group, 'a')
-    put(group, 'a', 'x')
-    live(group, 1_000)
-    if (kind === 'damaged') group.damage('c', 2)
-    else group.loseDisk('c')
-    group.restart('c')
-    group.step('c', { type: 'peerReachable', peer: 'a' })
-    const late = sent.find(({ type }) => type === 'append') as RaftMessage
-    group.step('c', { type: 'receive', from: 'a', message: late })
-    group.persist('c')
-    for (const flight of group.matching()) group.drop(flight)
-    live(group, 2_500)
-    expect(group.replica('c').running.status().commitIndex).toBeGreaterThanOrEqual(2)
-  })
+  test.each(['damaged', 'empty'])(
+    'asks for the members again after late entries arrive, if its log is %s',
+    (kind) => {
+      const group: Group = new CoreCluster({ consensus: raft({ hibernateAfterMs: 500 }), members })
+      const sent: RaftMessage[] = []
+      group.watch = (event) => {
+        if (event.type === 'send' && event.message.to === 'c') sent.push(event.message.message)
+      }
+      elect(group, 'a')
+      put(group, 'a', 'x')
+      live(group, 1_000)
+      if (kind === 'damaged') group.damage('c', 2)
+      else group.loseDisk('c')
+      group.restart('c')
+      group.step('c', { type: 'peerReachable', peer: 'a' })
+      const late = sent.find(({ type }) => type === 'append') as RaftMessage
+      group.step('c', { type: 'receive', from: 'a', message: late })
+      group.persist('c')
+      for (const flight of group.matching()) group.drop(flight)
+      live(group, 2_500)
+      expect(group.replica('c').running.status().commitIndex).toBeGreaterThanOrEqual(2)
+    },
+  )
 
-  test('stops asking once it is readmitted and has acknowledged entries', () => {
+  test('stops asking once the leader has readmitted it and sent entries', () => {
     const a = new Driven({ joins: true })
     a.step({ type: 'peerReachable', peer: 'b' })
     a.from('b', heartbeat())
@@ -497,7 +526,7 @@ describe('a replica that does not know the members of a hibernating group', () =
     expect(a.take('wake')).toEqual([])
   })
 
-  test('does not wake a group of which it is no member', () => {
+  test('does not wake the group if it is not a member', () => {
     const group = replaced()
     group.join('f')
     group.step('f', { type: 'peerReachable', peer: 'd' })

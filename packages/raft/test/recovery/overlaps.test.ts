@@ -1,4 +1,4 @@
-// Two things at once: a message, a snapshot or a call that meets a replica in the middle of something else.
+// Messages, snapshots and calls that reach a replica while another operation is in progress.
 import type { Entry, Membership, MembershipTarget } from '@quorate/core'
 import { decode, membershipOf } from '@quorate/core'
 import { membershipPayload } from '@quorate/core/internal'
@@ -38,25 +38,28 @@ function expectIgnored(a: Driven, from: string, message: RaftMessage): void {
 }
 
 describe('a follower', () => {
-  test.each<RaftMessage>([
-    heartbeat({ commit: 4 }),
-    { type: 'commit', term: 1, commit: 4 },
-    { type: 'timeoutNow', term: 1 },
-    offer(9),
-    { type: 'read', term: 1, token: 1, lease: true },
-    { type: 'refill', term: 1, index: 0 },
-    { type: 'voteReply', term: 1, pre: false, granted: true, candidate: 'x', voter: 'c' },
-  ])('ignores a $type of another follower', (message) => {
+  test.each<[string, RaftMessage]>([
+    ['a heartbeat', heartbeat({ commit: 4 })],
+    ['a commit message', { type: 'commit', term: 1, commit: 4 }],
+    ['a timeoutNow message', { type: 'timeoutNow', term: 1 }],
+    ['a snapshot offer', offer(9)],
+    ['a read request', { type: 'read', term: 1, token: 1, lease: true }],
+    ['a state transfer request', { type: 'refill', term: 1, index: 0 }],
+    [
+      'a vote for an unknown candidate',
+      { type: 'voteReply', term: 1, pre: false, granted: true, candidate: 'x', voter: 'c' },
+    ],
+  ])('ignores %s from another follower', (_name, message) => {
     const a = follower()
     a.from('b', append(1, [3, 1], entriesOf(4, 1)))
     expectIgnored(a, 'c', message)
   })
 
-  test('ignores a snapshot of a later term than its offer, or at the last indexes there are', () => {
+  test('ignores a snapshot offer with an impossible term or index', () => {
     for (const message of [offer(9, 2), offer(2 ** 53 - 2)]) expectIgnored(follower(), 'b', message)
   })
 
-  test('answers an offer of an earlier term with its own, and one within its log at once', () => {
+  test('acknowledges an offered snapshot without fetching it if the log already has those entries', () => {
     const a = follower()
     a.from('c', { ...offer(9), term: 0 })
     expect(a.take('heartbeatReply')).toMatchObject([{ to: 'c', term: 1 }])
@@ -66,7 +69,7 @@ describe('a follower', () => {
     ])
   })
 
-  test('does not acknowledge to a new leader the offer of the last one', () => {
+  test("does not send a new leader the acknowledgement for the previous leader's snapshot", () => {
     const a = follower()
     a.from('b', offer(9))
     a.from('c', heartbeat({ term: 2 }))
@@ -74,7 +77,7 @@ describe('a follower', () => {
     expect([install?.index, a.take('appendReply')]).toEqual([9, []])
   })
 
-  test('installs no snapshot once it has become the leader', () => {
+  test('that has become the leader does not install a fetched snapshot', () => {
     const a = follower()
     a.from('b', offer(9))
     a.win()
@@ -82,14 +85,14 @@ describe('a follower', () => {
     expect([install, a.status.lastIndex]).toEqual([undefined, 4])
   })
 
-  test('stores a second snapshot at the same index, but no older one', () => {
+  test('stores a second snapshot at the same index, but not at a lower index', () => {
     const a = follower()
     a.snapshot(2, 0)
     expect(a.snapshot(2, 0).persist).toMatchObject({ snapshot: { index: 2 } })
     expect(a.snapshot(1, 0).persist).toBeUndefined()
   })
 
-  test('applies entries two terms back only once its term is durable', () => {
+  test('whose term jumps by two applies committed entries only once the new term is durable', () => {
     const applied = [2, 3].map((term) => {
       const a = new Driven({ recovered: stored([1, 1]) })
       const before = a.from('b', heartbeat({ term, commit: 2 })).apply.length
@@ -102,17 +105,17 @@ describe('a follower', () => {
   })
 
   test.each([
-    [3, 3, 3, true],
-    [3, 3, 4, false],
-    [4, 3, 3, false],
-  ])('with %d entries, %d of %d committed, hibernates: %s', (last, commit, leaderCommit, does) => {
+    ["hibernates if its log ends at the leader's commit index", 3, 3, 3, true],
+    ["does not hibernate if its log ends before the leader's commit index", 3, 3, 4, false],
+    ["does not hibernate if its log extends beyond the leader's commit index", 4, 3, 3, false],
+  ])('%s', (_name, last, commit, leaderCommit, does) => {
     const a = follower()
     if (last === 4) a.from('b', append(1, [3, 1], entriesOf(4, 1)))
     a.from('b', heartbeat({ hibernate: true, commit, leaderCommit }))
     expect(a.take('heartbeatReply')).toMatchObject([{ hibernating: does }])
   })
 
-  test('that was woken does not delay its campaign for further requests', () => {
+  test('that woke from hibernation does not postpone its campaign when further requests arrive', () => {
     const a = follower()
     a.from('b', heartbeat({ hibernate: true, commit: 3, leaderCommit: 3 }))
     a.propose(1)
@@ -121,7 +124,7 @@ describe('a follower', () => {
     expect([a.core.wakeAt, a.take('wake').length]).toEqual([1_500, 1])
   })
 
-  test('campaigns after its removal only while that may not be committed', () => {
+  test('that was removed stops campaigning once the removal is known to be committed', () => {
     const campaigns = [3, 4].map((commit) => {
       const a = follower()
       a.from('b', append(1, [3, 1], [membersAt(4, { voters: ['b', 'c'] })], commit))
@@ -131,7 +134,7 @@ describe('a follower', () => {
     expect(campaigns).toEqual([true, false])
   })
 
-  test('that is a learner campaigns as soon as its log makes it a voter, and not before', () => {
+  test('starts campaigning only when a log entry promotes it from learner to voter', () => {
     const a = follower({ members: { voters: ['b', 'c'], learners: ['a'] } })
     a.from('b', append(1, [3, 1], [membersAt(4, { voters: ['b', 'c'], learners: ['a', 'l'] })]))
     a.runTo(5_000)
@@ -150,19 +153,16 @@ describe('a follower', () => {
   })
 
   test.each([
-    [true, 1],
-    [false, 2],
-  ])(
-    'without preVote, with checkQuorum %s, is in term %d after a stranger',
-    (checkQuorum, term) => {
-      const a = follower({ options: { preVote: false, checkQuorum } })
-      a.runTo(1_200)
-      a.from('x', vote({ candidate: 'x', lastIndex: 2 }))
-      expect(a.status.epoch).toBe(term)
-    },
-  )
+    ['ignores the term of a non-member candidate if checkQuorum is on', true, 1],
+    ['adopts the term of a non-member candidate if checkQuorum is also off', false, 2],
+  ])('with preVote off %s', (_name, checkQuorum, term) => {
+    const a = follower({ options: { preVote: false, checkQuorum } })
+    a.runTo(1_200)
+    a.from('x', vote({ candidate: 'x', lastIndex: 2 }))
+    expect(a.status.epoch).toBe(term)
+  })
 
-  test('grants a pre-vote for its own term while its vote is free, and stores each vote', () => {
+  test('that has not voted in the current term grants a pre-vote for that term', () => {
     const a = new Driven({ recovered: stored([1], { term: 2 }) })
     a.runTo(1_000)
     a.from('c', vote({ pre: true }))
@@ -171,13 +171,13 @@ describe('a follower', () => {
   })
 })
 
-describe('a replica that does not campaign', () => {
+describe('a replica', () => {
   const members = { voters: ['b', 'c'], learners: ['a', 'l'] }
 
   test.each([
-    [undefined, ['b', 'c', 'l']],
-    [0, []],
-  ])('with hibernateAfterMs %s asks %j for a leader after a restart', (hibernateAfterMs, asked) => {
+    ['wakes its peers by default', undefined, ['b', 'c', 'l']],
+    ['does not wake its peers if hibernation is disabled', 0, []],
+  ])('that restarts as a learner %s', (_name, hibernateAfterMs, asked) => {
     const recovered = stored([1], { initial: membershipOf(members) })
     const a = new Driven({ recovered, options: { hibernateAfterMs } })
     a.step({ type: 'peerReachable', peer: 'b' })
@@ -185,7 +185,7 @@ describe('a replica that does not campaign', () => {
     expect(a.take('wake').map(({ to }) => to)).toEqual(asked)
   })
 
-  test('for a lost disk stores that at once, and asks new connections until it has a leader', () => {
+  test('that lost its disk asks each newly connected peer for the leader until a leader is known', () => {
     const a = new Driven({ joins: true })
     expect([a.core.wakeAt, a.step({ type: 'tick' }).persist?.seq]).toEqual([0, 1])
     a.step({ type: 'peerReachable', peer: 'c' })
@@ -194,7 +194,7 @@ describe('a replica that does not campaign', () => {
     expect(a.take('wake').map(({ to }) => to)).toEqual(['c'])
   })
 
-  test('for a lost disk does so from its readmission on, which counts once it is durable', () => {
+  test('that lost its disk campaigns again only once its readmission is durable', () => {
     const a = new Driven({ joins: true })
     a.from('b', append(1, [0, 0], [membersAt(1, abc)], 1))
     a.runTo(5_000)
@@ -210,7 +210,7 @@ describe('a replica that does not campaign', () => {
     expect(a.take('vote')).toHaveLength(2)
   })
 
-  test('for missing commands stays so after a restart, and applies none', () => {
+  test("that restarts with a witness's log (no commands) neither serves reads nor campaigns", () => {
     const a = new Driven({ recovered: stored([1, 1], { lacksCommands: true, commit: 2 }) })
     expect(a.step({ type: 'tick' }).apply).toMatchObject([{ kind: 'noop' }, { kind: 'noop' }])
     expect(a.read('quorum').outcome).toBe('NOT_SUPPORTED')
@@ -219,8 +219,8 @@ describe('a replica that does not campaign', () => {
     expect(a.take('vote')).toEqual([])
   })
 
-  test.each(['the answer', 'a tick'])(
-    'refuses with %s a read from before it was a witness',
+  test.each(["the leader's response", 'a tick'])(
+    'that became a witness rejects its pending read after %s',
     (by) => {
       const a = follower()
       const read = a.read('quorum')
@@ -233,14 +233,14 @@ describe('a replica that does not campaign', () => {
   )
 })
 
-describe('during a refill', () => {
+describe('during a state transfer,', () => {
   function confirmed(a: Driven, index: number): Call {
     const read = a.read('quorum')
     a.from('b', { type: 'readReply', term: 1, token: a.take('read')[0]?.token ?? 0, index })
     return read
   }
 
-  test('reads wait for the snapshot, and for a later index of the leader', () => {
+  test('a read waits until the snapshot is applied', () => {
     const a = follower()
     a.refill()
     const reads = [confirmed(a, 3), confirmed(a, 20)]
@@ -252,7 +252,7 @@ describe('during a refill', () => {
     expect(reads.map(({ outcome }) => outcome)).toEqual([9, 20, 9])
   })
 
-  test('the oldest read makes room where too many wait', () => {
+  test('the oldest read fails with LIMIT_EXCEEDED if too many reads are waiting', () => {
     const a = follower({ limits: { pendingCallsMax: 2 } })
     a.refill()
     const reads = [confirmed(a, 1), confirmed(a, 2), confirmed(a, 3)]
@@ -260,7 +260,7 @@ describe('during a refill', () => {
     expect(reads.map(({ outcome }) => outcome)).toEqual(['LIMIT_EXCEEDED', 2, 3])
   })
 
-  test('a snapshot is passed over after three failures', () => {
+  test('the replica requests a newer snapshot after three failed fetches', () => {
     const a = follower()
     a.refill()
     const wanted = [300, 600, 900].map((time) => {
@@ -273,14 +273,14 @@ describe('during a refill', () => {
     expect(wanted).toEqual([[3], [3], [9]])
   })
 
-  test('nothing is requested without a leader', () => {
+  test('the replica requests no snapshot while it has no leader', () => {
     const a = new Driven()
     a.refill()
     a.runTo(1_000)
     expect(a.take('refill')).toEqual([])
   })
 
-  test('the replica does not campaign, and does again afterwards', () => {
+  test('the replica does not campaign until the snapshot is installed', () => {
     const a = follower()
     a.refill()
     a.runTo(5_000)
@@ -292,7 +292,7 @@ describe('during a refill', () => {
     expect(a.take('vote')).toHaveLength(2)
   })
 
-  test('the leader appends nothing in a transfer, and ignores an index that is not committed', () => {
+  test('the leader ignores a snapshot request while transferring leadership, or for an uncommitted index', () => {
     const a = leader()
     a.transfer('c')
     expectIgnored(a, 'b', { type: 'refill', term: 1, index: 1 })
@@ -303,7 +303,7 @@ describe('during a refill', () => {
 })
 
 describe('a leader', () => {
-  test('that is the only voter passes a read once its first entry is durable', () => {
+  test('that is the only voter confirms reads only once its first entry is durable', () => {
     const a = new Driven({ members: { voters: ['a'] } })
     a.step({ type: 'tick' })
     const waiting = a.read('quorum')
@@ -315,7 +315,7 @@ describe('a leader', () => {
     a.runTo(11_000)
   })
 
-  test('ends the joint consensus of its predecessor before it takes another change', () => {
+  test("completes its predecessor's joint membership change before it accepts another change", () => {
     const a = follower()
     a.from('b', append(1, [3, 1], [membersAt(4, { voters: ['a', 'b'] }, { outgoing: abc.voters })]))
     a.win()
@@ -326,7 +326,7 @@ describe('a leader', () => {
     expect(a.change(abc)).toEqual({})
   })
 
-  test('offers after a restart the snapshot that it has stored', () => {
+  test('offers its stored snapshot after a restart', () => {
     const snapshot = snapshotAt(2, 1)
     const recovered = { ...stored([1, 1, 1]), snapshot, firstIndex: 3 }
     const a = new Driven({ recovered, appliedIndex: 2 })
@@ -335,7 +335,7 @@ describe('a leader', () => {
     expect(a.take('snapshotOffer')).toMatchObject([{ to: 'b', snapshot }])
   })
 
-  test('offers a snapshot once the entries that a full window held back are compacted', () => {
+  test("offers a snapshot if a slow follower's unsent entries have been compacted", () => {
     const a = leader({ limits: { inflightMessagesMax: 1 } })
     a.answering = ['b']
     for (const size of [1, 1, 1]) a.propose(size)
@@ -353,7 +353,7 @@ describe('a leader', () => {
     expect(a.take('append', 'c')).toMatchObject([{ prevIndex: 4, entries: [{ index: 5 }] }])
   })
 
-  test('probes once for a row of refusals, and not for one that an acknowledgement overtook', () => {
+  test('sends only one new append in response to a series of rejected appends', () => {
     const a = leader()
     for (const size of [1, 1, 1]) a.propose(size)
     const sent = a.take('append')
@@ -368,14 +368,14 @@ describe('a leader', () => {
     expect(a.take('append')).toMatchObject([{ to: 'b', prevIndex: 1 }])
   })
 
-  test('probes at once a member that asks for a leader', () => {
+  test('sends an empty append at once to a member that sends a wake message', () => {
     const a = leader()
     a.from('b', { type: 'wake', term: 1 })
     a.from('b', { type: 'wake', term: 1 })
     expect(a.take('append')).toMatchObject([{ to: 'b', prevIndex: 1, entries: [] }])
   })
 
-  test('sends no probe and no commit index by itself while entries stream', () => {
+  test('sends no empty append or separate commit message while entries are in flight', () => {
     const a = leader()
     a.answering = []
     a.runTo(600)
@@ -389,7 +389,7 @@ describe('a leader', () => {
     expect([a.status.commitIndex, a.take('commit'), a.take('append')]).toEqual([2, [], []])
   })
 
-  test('sends a new witness no commands once that is committed', () => {
+  test('stops sending commands to a new witness once the membership change is committed', () => {
     const a = leader({ members: withLearner })
     a.change({ ...abcl, witnesses: ['l'] })
     a.propose(1)
@@ -399,7 +399,7 @@ describe('a leader', () => {
     expect(kinds).toEqual(['membership', 'command', 'noop'])
   })
 
-  test('sends its removal to a candidate only after an entry that both have', () => {
+  test("sends entries to a removed candidate only if the candidate's last entry matches the leader's log", () => {
     const a = leader()
     for (const lastTerm of [0, 1]) {
       a.from('x', vote({ candidate: 'x', pre: true, lastIndex: 1, lastTerm }))
@@ -407,7 +407,7 @@ describe('a leader', () => {
     }
   })
 
-  test('without a quorum names no successor that lacks entries', () => {
+  test('that loses its quorum does not hand over to a successor that lacks entries', () => {
     const a = leader({ members: { voters: ['a', 'b', 'c', 'd', 'e'] } })
     a.answering = ['b']
     a.runTo(1_400)
@@ -416,7 +416,7 @@ describe('a leader', () => {
     expect([a.status.role, a.take('timeoutNow')]).toEqual(['follower', []])
   })
 
-  test('chooses the longest log of a voter that can lead, wherever it is in the list', () => {
+  test('transfers leadership to the voter with the longest log, and skips a witness', () => {
     const a = leader({ members: { voters: ['a', 'b', 'c', 'd'], witnesses: ['b'] } })
     a.runTo(600)
     a.propose(1)
@@ -425,7 +425,7 @@ describe('a leader', () => {
     expect(a.take('timeoutNow')).toMatchObject([{ to: 'c' }])
   })
 
-  test('does not replace a requested transfer by one to a higher priority', () => {
+  test('does not replace a requested transfer with a transfer to a voter of higher priority', () => {
     const a = leader()
     a.reports = { b: { priority: 5 } }
     a.runTo(2_400)
@@ -435,8 +435,8 @@ describe('a leader', () => {
   })
 })
 
-describe('a promotion', () => {
-  test('of a learner that lags writes nothing until it has caught up', () => {
+describe('the promotion of a learner', () => {
+  test('writes no entry until the learner has caught up', () => {
     const a = leader({ members: withLearner, options: { promoteLagEntries: 0 } })
     a.propose(1)
     const change = a.change(abcl)
@@ -445,7 +445,7 @@ describe('a promotion', () => {
     expect([change.outcome, a.status.membership.version]).toEqual(['done', 2])
   })
 
-  test('waits until the new learner is committed, and goes on at once', () => {
+  test('waits until the entry that adds the learner is committed', () => {
     const a = leader()
     a.change(abcl)
     a.sync()
@@ -455,7 +455,7 @@ describe('a promotion', () => {
     expect(a.status.membership).toMatchObject({ version: 3, ...abcl })
   })
 
-  test('waits until the learner has the last membership', () => {
+  test('waits until the learner has the latest membership entry', () => {
     const a = leader({ members: withLearner })
     a.answering = ['b', 'c']
     a.change({ ...abc, learners: ['l', 'm'] })
@@ -464,7 +464,7 @@ describe('a promotion', () => {
     expect(a.status.membership.voters).toEqual(abc.voters)
   })
 
-  test('waits for the end of a transfer', () => {
+  test('waits until a leadership transfer has ended', () => {
     const a = leader()
     const change = a.change(abcl)
     a.transfer('b')
@@ -475,7 +475,7 @@ describe('a promotion', () => {
     expect(change.outcome).toBe('done')
   })
 
-  test('waits for a learner that lost its state', () => {
+  test('waits if the learner has lost its disk', () => {
     const a = leader({ members: withLearner })
     a.reports = { l: { blank: 7 } }
     a.runTo(1_000)
@@ -485,10 +485,10 @@ describe('a promotion', () => {
   })
 })
 
-describe('a peer that lost its state', () => {
+describe('a voter that lost its disk', () => {
   const vouched = (a: Driven): number | undefined => a.take('heartbeat', 'c').at(-1)?.vouch
 
-  test('is readmitted once a new entry is committed without it, and for each loss anew', () => {
+  test('is readmitted only after the other voters commit a new entry', () => {
     const a = leader()
     for (const blank of [7, 8]) {
       a.reports = { c: { blank } }
@@ -502,7 +502,7 @@ describe('a peer that lost its state', () => {
     }
   })
 
-  test('has no match, and does not count again for an answer from before the loss', () => {
+  test('has its match index reset to 0 by the leader', () => {
     const a = leader()
     a.answering = []
     a.runTo(600)
@@ -514,7 +514,7 @@ describe('a peer that lost its state', () => {
     expect([a.status.commitIndex, a.transfer('c').outcome]).toEqual([1, 'INVALID_ARGUMENT'])
   })
 
-  test('keeps the group awake, and adds no entry during a transfer', () => {
+  test('keeps the group from hibernating until it is readmitted', () => {
     const a = leader({ options: { hibernateAfterMs: 1_000 } })
     a.reports = { c: { blank: 7 } }
     a.transfer('b')
@@ -525,9 +525,13 @@ describe('a peer that lost its state', () => {
   })
 
   test.each([
-    [['a', 'b', 'c'], 'leader'],
-    [['a', 'b', 'c', 'd'], 'follower'],
-  ])('as the last of a quorum of %j leaves a %s', (voters, role) => {
+    ['helps the leader pass its quorum check in a group of three', ['a', 'b', 'c'], 'leader'],
+    [
+      'does not help the leader pass its quorum check in a group of four',
+      ['a', 'b', 'c', 'd'],
+      'follower',
+    ],
+  ])('%s', (_name, voters, role) => {
     const a = leader({ members: { voters } })
     a.reports = { c: { blank: 7 } }
     a.answering = ['c', 'd']
@@ -552,17 +556,29 @@ describe('a former witness', () => {
     return a
   }
 
-  test('stores that it lacks commands, and asks for a snapshot after its last membership', () => {
+  test('requests a snapshot to replace the commands that its log lacks', () => {
     const a = former()
     expect([isFlagged(a), a.take('refill')]).toMatchObject([true, [{ to: 'b', index: 4 }]])
     expect(a.take('heartbeatReply')[0]?.blank).toBeGreaterThan(0)
   })
 
-  test.each<[MembershipTarget, boolean]>([
-    [{ voters: ['b', 'c'], learners: ['a'] }, false],
-    [{ ...abc, witnesses: ['a'] }, true],
-    [{ voters: ['b', 'c'] }, true],
-  ])('after a snapshot with %j still lacks them: %s', (target, lacks) => {
+  test.each<[string, MembershipTarget, boolean]>([
+    [
+      'recovers its state from a snapshot that lists it as a learner',
+      { voters: ['b', 'c'], learners: ['a'] },
+      false,
+    ],
+    [
+      'does not recover its state from a snapshot that lists it as a witness',
+      { ...abc, witnesses: ['a'] },
+      true,
+    ],
+    [
+      'does not recover its state from a snapshot that does not list it as a member',
+      { voters: ['b', 'c'] },
+      true,
+    ],
+  ])('%s', (_name, target, lacks) => {
     const a = former()
     const snapshot = { ...snapshotAt(9, 1), membership: membershipOf(target, 9) }
     a.from('b', { ...offer(9), snapshot })

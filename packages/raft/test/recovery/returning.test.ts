@@ -1,4 +1,4 @@
-// Replicas that come back with nothing, one case after the other.
+// Runs each scenario in which a replica returns without its data.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { returning } from '../support/returning.ts'

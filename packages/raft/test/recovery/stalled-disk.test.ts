@@ -1,4 +1,4 @@
-// A leader whose disk answers nothing, while the others need something from that disk to commit.
+// A leader whose disk stops responding while its followers need data from that disk.
 import type { NodeId } from '@quorate/core'
 import { encodeUtf8, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -35,19 +35,19 @@ function expectWrite(group: Group): void {
   expect(group.calls.get(call).state).toBe('done')
 }
 
-test('a leader is replaced if a voter waits for entries from its stalled disk', () => {
+test('a leader is replaced if its disk stalls while a voter needs entries from that disk', () => {
   const group = withLaggard()
   group.delay('a', { reads: true })
   expectWrite(group)
 })
 
-test('a leader is replaced if a voter waits for a snapshot from its stalled disk', () => {
+test('a leader is replaced if its disk stalls while a voter needs a snapshot from that disk', () => {
   const group = withLaggard()
   group.snapshot('a')
   expectWrite(group)
 })
 
-test('a leader with a stalled disk stays if the voter that waited for it is down', () => {
+test('a leader with a stalled disk keeps leading if the voter that needs a snapshot is down', () => {
   const group = withLaggard()
   group.snapshot('a')
   group.propose('a', encodeUtf8('x'))
@@ -57,7 +57,7 @@ test('a leader with a stalled disk stays if the voter that waited for it is down
   expect(group.leader()).toBe('a')
 })
 
-test('a leader of three with a stalled disk leaves the group to one other voter', () => {
+test('a leader with a stalled disk can make another member the only voter', () => {
   const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] })
   elect(group, 'a')
   group.changeMembership('a', { voters: ['b'] })
@@ -76,13 +76,13 @@ function leaveBothBehind(group: Group): void {
   group.delay('a', { reads: true })
 }
 
-test('a leader steps down if every successor waits for entries from its stalled disk', () => {
+test('a leader steps down if its disk stalls while all followers need entries from that disk', () => {
   const group = withLaggard()
   leaveBothBehind(group)
   expectWrite(group)
 })
 
-test('a leader that still writes is replaced if one voter waits for a read and one for a snapshot', () => {
+test('a leader that cannot read from its disk is replaced if followers need entries and a snapshot', () => {
   const group = withLaggard()
   group.snapshot('a')
   group.stabilize(['a', 'b'])
@@ -95,7 +95,7 @@ test('a leader that still writes is replaced if one voter waits for a read and o
   expect(group.leader()).toBe('b')
 })
 
-test('a leader with a stalled disk stays if a witness would not vote for its successor', () => {
+test("a leader with a stalled disk keeps leading if the only possible successor cannot win the witness's vote", () => {
   const members = { voters: ['a', 'b', 'c'], witnesses: ['b'] }
   const group = groupOf({ tracer: noTracer }, members, {}, { limits: { logWindowBytesMax: 256 } })
   elect(group, 'a')
@@ -108,7 +108,7 @@ test('a leader with a stalled disk stays if a witness would not vote for its suc
   expect(group.leader()).toBe('a')
 })
 
-test('leadership returns to a preferred voter only once its disk reads again', () => {
+test('leadership returns to the highest-priority voter only once its disk completes reads again', () => {
   const more = { limits: { logWindowBytesMax: 256 }, own: { a: { priority: 2 } } }
   const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, more)
   elect(group, 'a')
@@ -127,7 +127,7 @@ test('leadership returns to a preferred voter only once its disk reads again', (
   expect(group.leader()).toBe('a')
 })
 
-test('leadership does not return to a preferred voter that stepped down for a read', () => {
+test('leadership does not return to a higher-priority voter that stepped down because of stalled disk reads', () => {
   const more = { limits: { logWindowBytesMax: 256 }, own: { a: { priority: 2 } } }
   const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, more)
   elect(group, 'a')
@@ -148,7 +148,7 @@ test('leadership does not return to a preferred voter that stepped down for a re
   put(group, group.leader() as NodeId, 'x')
 })
 
-test('a leader is replaced in the end if only its stalled disk has the removal of a voter', () => {
+test("a leader is eventually replaced if the removal of a voter is stored only on the leader's stalled disk", () => {
   const group = withLaggard()
   for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
   group.changeMembership('a', { voters: ['a', 'b'] })
@@ -157,7 +157,7 @@ test('a leader is replaced in the end if only its stalled disk has the removal o
   expectWrite(group)
 })
 
-test('a leader is replaced in the end if it has missed that its successor has the whole log', () => {
+test("a leader with a stalled disk is eventually replaced even if the successor's acknowledgements were lost", () => {
   const members = { voters: ['a', 'b', 'c'], witnesses: ['c'] }
   const group = groupOf({ tracer: noTracer }, members, {}, { limits: { logWindowBytesMax: 256 } })
   elect(group, 'a')
@@ -175,7 +175,7 @@ test('a leader is replaced in the end if it has missed that its successor has th
   expectWrite(group)
 })
 
-test('a leader outlasts a stall of its disk if the voters that answer can commit but not elect', () => {
+test('a leader keeps leading through a disk stall if the reachable voters are too few for an election', () => {
   const voters = ['a', 'b', 'c', 'd', 'e']
   const group = groupOf(
     { tracer: noTracer },
@@ -193,7 +193,7 @@ test('a leader outlasts a stall of its disk if the voters that answer can commit
   put(group, 'a', 'y')
 })
 
-test('a leader that waits for a lost zone outlasts a stalled read, and can remove that zone', () => {
+test('a leader can still remove the voter of a lost zone after a disk read has stalled', () => {
   const voters = ['a', 'b', 'c', 'd', 'e']
   const zones = { a: 'x', b: 'x', c: 'x', d: 'x', e: 'y' }
   const limits = { logWindowBytesMax: 256 }
@@ -213,7 +213,7 @@ test('a leader that waits for a lost zone outlasts a stalled read, and can remov
   expect(group.calls.get(call).state).toBe('done')
 })
 
-test('a leader outlasts a stall of its disk while a voter waits to be readmitted, and can remove a lost one', () => {
+test('a leader keeps leading through a disk stall while a wiped voter waits to be readmitted', () => {
   const own = { b: { priority: 0 }, c: { priority: 0 } }
   const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, { own })
   elect(group, 'a')
@@ -230,7 +230,7 @@ test('a leader outlasts a stall of its disk while a voter waits to be readmitted
   expect(group.calls.get(call).state).toBe('done')
 })
 
-test('a group does not sleep while the disk of a voter stalls on its readmission', () => {
+test('a group does not hibernate until a voter with a stalled disk has confirmed its readmission', () => {
   const group = groupOf(
     { tracer: noTracer },
     { voters: ['a', 'b', 'c'] },
@@ -252,7 +252,7 @@ test('a group does not sleep while the disk of a voter stalls on its readmission
   expect(group.calls.get(call).state).toBe('done')
 })
 
-test('a leader is replaced in the end beside voters of priority 0, though a new learner has died', () => {
+test('a leader with a stalled disk is eventually replaced by a voter of priority 0, despite a crashed learner', () => {
   const voters = ['a', 'b', 'c']
   const own = { b: { priority: 0 }, c: { priority: 0 } }
   const group = groupOf({ tracer: noTracer }, { voters }, {}, { own })
@@ -267,11 +267,14 @@ test('a leader is replaced in the end beside voters of priority 0, though a new 
   expectWrite(group)
 })
 
-test.each([1, 4])('a former leader that stores no vote deposes no successor, seed %i', (seed) => {
-  const members = { voters: ['a', 'b', 'c'], witnesses: ['c'] }
-  const group = groupOf({ tracer: noTracer }, members, {}, { own: { b: { priority: 0 } }, seed })
-  elect(group, 'a')
-  group.propose('a', encodeUtf8('x'))
-  stall(group, 45_000)
-  expect(group.leader()).toBe('b')
-})
+test.each([1, 4])(
+  'a former leader whose stalled disk cannot store a vote does not depose its successor (seed %i)',
+  (seed) => {
+    const members = { voters: ['a', 'b', 'c'], witnesses: ['c'] }
+    const group = groupOf({ tracer: noTracer }, members, {}, { own: { b: { priority: 0 } }, seed })
+    elect(group, 'a')
+    group.propose('a', encodeUtf8('x'))
+    stall(group, 45_000)
+    expect(group.leader()).toBe('b')
+  },
+)

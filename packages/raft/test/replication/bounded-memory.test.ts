@@ -1,5 +1,5 @@
-// A follower ten gigabytes behind: what the leader holds and has on its way stays within its limits
-// all the time. Sizes are simulated: one megabyte of bytes stands for every payload.
+// A leader stays within its memory limits while a follower catches up on ten gigabytes. All entries share one payload
+// of a megabyte.
 import type { Effects, Entry, Envelope, Input } from '@quorate/core'
 import { createRandom, defaultLimits, encode, membershipOf, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -16,7 +16,7 @@ function entryAt(index: number): Entry {
   return { index, epoch: 1, kind: 'command', payload }
 }
 
-test('a follower 10 GB behind is filled from the log on disk in bounded memory', () => {
+test('a leader uses bounded memory while a follower catches up on 10 GB of log', () => {
   const members = membershipOf({ voters: ['a', 'b', 'c'] })
   const core = raft().create({
     id: 'a',

@@ -6,9 +6,14 @@ import { abc, Driven, follower, heartbeat, leader } from '../support/driven.ts'
 
 const confirmedModes: ReadMode[] = ['quorum', 'lease', { maxStalenessMs: 1_000_000 }]
 
+const namedModes: [string, ReadMode][] = confirmedModes.map((mode) => [
+  typeof mode === 'string' ? mode : 'bounded-staleness',
+  mode,
+])
+
 const outcomes = (...calls: readonly Call[]): unknown[] => calls.map(({ outcome }) => outcome)
 
-test('a local read passes at what is applied, also at a witness and without a leader', () => {
+test('a local read is served at the applied index, even at a witness or without a leader', () => {
   for (const a of [follower(), follower({ members: { ...abc, witnesses: ['a'] } })]) {
     a.step({ type: 'applied', index: 2 })
     expect(a.read('local').outcome).toBe(2)
@@ -18,17 +23,17 @@ test('a local read passes at what is applied, also at a witness and without a le
   expect(new Driven().read('local').outcome).toBe(0)
 })
 
-test.each(confirmedModes)('a witness refuses %j and names the leader', (mode) => {
+test.each(namedModes)('a witness refuses a %s read and names the leader', (_name, mode) => {
   const a = follower({ members: { ...abc, witnesses: ['a'] } })
   expect(a.read(mode)).toEqual({ outcome: 'NOT_SUPPORTED', leader: 'b' })
 })
 
-describe('at a leader', () => {
+describe('at a leader,', () => {
   test.each([
-    [undefined, 900],
-    [0, 1_000],
-    [0.5, 500],
-  ])('a lease with a drift of %s lasts %d ms', (clockDriftMax, ms) => {
+    ['90 percent of the election timeout by default', undefined, 900],
+    ['the whole election timeout if clockDriftMax is 0', 0, 1_000],
+    ['half the election timeout if clockDriftMax is 0.5', 0.5, 500],
+  ])('the lease lasts %s', (_name, clockDriftMax, ms) => {
     const a = leader({ options: { clockDriftMax } })
     a.runTo(600)
     a.answering = []
@@ -38,7 +43,7 @@ describe('at a leader', () => {
     expect(confirmedModes.map((mode) => a.read(mode))).toEqual([{}, {}, {}])
   })
 
-  test('there is no lease without checkQuorum, and no proof of freshness', () => {
+  test('without checkQuorum, a lease read needs a heartbeat round', () => {
     const a = leader({ options: { checkQuorum: false } })
     a.runTo(800)
     expect(a.take('heartbeat').filter(({ echo }) => echo !== 0)).toEqual([])
@@ -48,7 +53,7 @@ describe('at a leader', () => {
     expect(read.outcome).toBe(1)
   })
 
-  test('freshness is proved only during the lease, and not to a witness', () => {
+  test('heartbeats allow followers to serve bounded-staleness reads only while the lease is valid', () => {
     const a = leader({ members: { ...abc, witnesses: ['c'] } })
     a.runTo(600)
     a.answering = []
@@ -62,7 +67,7 @@ describe('at a leader', () => {
     ])
   })
 
-  test('a heartbeat names the commit index, and how much of it the peer has', () => {
+  test("a heartbeat carries both the full commit index and the commit index capped at the peer's log", () => {
     const a = leader()
     a.answering = ['b']
     a.propose(1, 1)
@@ -75,7 +80,7 @@ describe('at a leader', () => {
     ])
   })
 
-  test('no read passes, and no freshness is proved, before an entry of its term commits', () => {
+  test('no read is confirmed until an entry of the current term commits', () => {
     const a = new Driven()
     a.win()
     a.forget()
@@ -102,7 +107,7 @@ describe('at a leader', () => {
     expect(read.outcome).toBe(1)
   })
 
-  test('an answer to a round that has not begun confirms nothing', () => {
+  test('a response confirms no read if it names a heartbeat round that has not begun', () => {
     const a = leader()
     a.reports = { b: { round: 2 } }
     const read = a.read('quorum')
@@ -110,7 +115,7 @@ describe('at a leader', () => {
     expect(read).toEqual({})
   })
 
-  test('reads share a round once two are in flight, and do not wait for the next heartbeat', () => {
+  test('new reads share one heartbeat round while two rounds are already in flight', () => {
     const a = leader()
     const reads = Array.from({ length: 5 }, () => a.read('quorum'))
     expect(a.take('heartbeat', 'b')).toHaveLength(2)
@@ -122,12 +127,12 @@ describe('at a leader', () => {
     expect(a.take('heartbeat', 'b')).toHaveLength(1)
   })
 
-  test('the only voter confirms a read itself', () => {
+  test('a read needs no heartbeat round if there is no other voter', () => {
     const a = leader({ members: { voters: ['a'], learners: ['l'] } })
     expect([a.read('quorum').outcome, a.take('heartbeat')]).toEqual([1, []])
   })
 
-  test("a follower's read is answered by the lease only if it allows that", () => {
+  test("a follower's read skips the heartbeat round only if the follower asks for a lease read", () => {
     const a = leader()
     a.runTo(600)
     a.from('b', { type: 'read', term: 1, token: 7, lease: false })
@@ -140,7 +145,7 @@ describe('at a leader', () => {
     expect(a.take('readReply')).toMatchObject([{ to: 'b', token: 7, index: 1 }])
   })
 
-  test('a follower gets the commit index with the answer, though later entries wait', () => {
+  test("the commit index is sent along with the response to a follower's read", () => {
     const a = leader()
     a.runTo(600)
     a.propose(1)
@@ -152,7 +157,7 @@ describe('at a leader', () => {
     expect(a.take('commit')).toMatchObject([{ to: 'b', commit: 2 }])
   })
 
-  test('reads of a learner are answered, those of a witness or a stranger are not', () => {
+  test('reads from a learner are answered, but reads from a witness or a non-member are not', () => {
     const a = leader({ members: { ...abc, witnesses: ['c'], learners: ['l'] } })
     for (const from of ['c', 'l', 'x'])
       a.from(from, { type: 'read', term: 1, token: 1, lease: true })
@@ -160,7 +165,7 @@ describe('at a leader', () => {
     expect(a.take('readReply').map(({ to }) => to)).toEqual(['l'])
   })
 
-  test('reads of followers count for pendingCallsMax, and expire without a rejection', () => {
+  test('reads from followers count towards pendingCallsMax until they expire', () => {
     const options = { readTimeoutMs: 250 }
     const a = leader({ limits: { pendingCallsMax: 2 }, options })
     const ask = (tokens: readonly number[]): void => {
@@ -177,7 +182,7 @@ describe('at a leader', () => {
     expect(a.take('readReply').map(({ token }) => token)).toEqual([73, 74])
   })
 
-  test('its own reads go to the next leader with their deadline, those of others do not', () => {
+  test('pending reads are forwarded to the new leader when leadership is lost', () => {
     const a = leader({ options: { readTimeoutMs: 450 } })
     a.answering = []
     const [first, second] = [a.read('quorum'), a.read('quorum')]
@@ -199,11 +204,11 @@ describe('at a leader', () => {
 describe.each([
   ['a leader', leader, 'a'],
   ['a follower', follower, 'b'],
-])('at %s', (_name, make, named) => {
+])('at %s,', (_name, make, named) => {
   test.each([
-    [undefined, 10_000],
-    [250, 250],
-  ])('a read with a timeout of %s is rejected after %d ms', (readTimeoutMs, ms) => {
+    ['ten seconds by default', undefined, 10_000],
+    ['the configured readTimeoutMs', 250, 250],
+  ])('an unconfirmed read fails with NO_QUORUM after %s', (_name, readTimeoutMs, ms) => {
     const a = make({ options: { readTimeoutMs, electionTimeoutMs: 60_000 } })
     a.answering = []
     const start = a.now + 7
@@ -219,7 +224,7 @@ describe.each([
     expect(second.outcome).toBe('NO_QUORUM')
   })
 
-  test('pendingCallsMax reads wait, and those that ended leave room', () => {
+  test('at most pendingCallsMax reads can be pending at a time', () => {
     const a = make({ limits: { pendingCallsMax: 2 }, options: { readTimeoutMs: 50 } })
     for (let turn = 0; turn < 2; turn++) {
       const reads = [a.read('quorum'), a.read('lease'), a.read('quorum'), a.read('local')]
@@ -230,22 +235,25 @@ describe.each([
   })
 })
 
-describe('at a follower', () => {
-  test.each(confirmedModes)('%j passes once, at the index that the leader names', (mode) => {
-    const a = follower()
-    const read = a.read(mode)
-    const asked = a.take('read')
-    expect(asked).toMatchObject([{ to: 'b', term: 1, lease: mode !== 'quorum' }])
-    const token = asked[0]?.token ?? 0
-    a.from('b', { type: 'readReply', term: 1, token: token + 1, index: 4 })
-    a.from('b', { type: 'readReply', term: 0, token, index: 5 })
-    a.from('b', { type: 'readReply', term: 1, token, index: 9 })
-    a.from('b', { type: 'readReply', term: 1, token, index: 10 })
-    a.runTo(1_000)
-    expect([read.outcome, a.take('read')]).toEqual([9, []])
-  })
+describe('at a follower,', () => {
+  test.each(namedModes)(
+    'a %s read is served once, at the index that the leader returns',
+    (_name, mode) => {
+      const a = follower()
+      const read = a.read(mode)
+      const asked = a.take('read')
+      expect(asked).toMatchObject([{ to: 'b', term: 1, lease: mode !== 'quorum' }])
+      const token = asked[0]?.token ?? 0
+      a.from('b', { type: 'readReply', term: 1, token: token + 1, index: 4 })
+      a.from('b', { type: 'readReply', term: 0, token, index: 5 })
+      a.from('b', { type: 'readReply', term: 1, token, index: 9 })
+      a.from('b', { type: 'readReply', term: 1, token, index: 10 })
+      a.runTo(1_000)
+      expect([read.outcome, a.take('read')]).toEqual([9, []])
+    },
+  )
 
-  test('each request is repeated three heartbeat intervals after it was sent', () => {
+  test('each read request is retried three heartbeat intervals after it was sent', () => {
     const a = follower({ options: { heartbeatIntervalMs: 50 } })
     a.read('quorum')
     a.runTo(20)
@@ -258,7 +266,7 @@ describe('at a follower', () => {
     expect(repeated).toEqual([[], [false], [], [true], [], [false]])
   })
 
-  test('a read waits for a leader, and is sent as soon as there is one', () => {
+  test('a waiting read is forwarded as soon as a leader is known', () => {
     const a = new Driven()
     const read = a.read('quorum')
     a.runTo(400)
@@ -268,14 +276,14 @@ describe('at a follower', () => {
     expect(a.take('read')).toMatchObject([{ to: 'c' }])
   })
 
-  test('a read without any leader is rejected on time', () => {
+  test('a read is rejected after readTimeoutMs if there is no leader', () => {
     const a = new Driven({ options: { readTimeoutMs: 250 } })
     const read = a.read('quorum')
     a.runTo(250)
     expect(read).toEqual({ outcome: 'NO_QUORUM', leader: undefined })
   })
 
-  test('a read is answered by the replica itself once it leads', () => {
+  test('a pending read completes when that follower becomes the leader', () => {
     const a = new Driven()
     const read = a.read('quorum')
     a.win()
@@ -292,7 +300,7 @@ describe('at a follower', () => {
     return a.take('heartbeatReply')[0]?.stamp ?? 0
   }
 
-  test('staleness counts from the answer that was echoed, up to the commit index of the leader', () => {
+  test('a read with maxStalenessMs measures staleness from the last heartbeat response that the leader confirmed', () => {
     const a = follower()
     const stamp = stampAt(a, 100)
     stampAt(a, 200)
@@ -304,7 +312,7 @@ describe('at a follower', () => {
     expect(others.map((mode) => a.read(mode))).toEqual([{}, {}, {}, {}])
   })
 
-  test('an echo that is late or unknown makes nothing fresher', () => {
+  test('measured staleness is not reduced when the leader confirms an older or unknown heartbeat response', () => {
     const a = follower()
     const [first, second] = [stampAt(a, 100), stampAt(a, 200)]
     stampAt(a, 300, second, 7)
@@ -314,7 +322,7 @@ describe('at a follower', () => {
     expect(a.read({ maxStalenessMs: 299 })).toEqual({})
   })
 
-  test('answers that were never echoed are forgotten', () => {
+  test('bounded-staleness reads stay blocked when the leader confirms only a very old heartbeat response', () => {
     const a = follower()
     const stamp = stampAt(a, 1)
     for (let time = 2; time < 200; time++) stampAt(a, time)

@@ -1,4 +1,4 @@
-// Groups that sleep and wake, one case after the other.
+// Runs each scenario of groups that hibernate (stop their heartbeats while idle) and wake.
 import { noTracer } from '@quorate/core'
 import { test } from 'vitest'
 import { sleeping } from '../support/sleeping.ts'

@@ -1,4 +1,4 @@
-// A replica behind a line on which one message of entries takes longer than a heartbeat interval.
+// Replication over a link on which one append takes longer than a heartbeat interval.
 import type { NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -59,7 +59,7 @@ function liveBehindLine(group: Group, slow: NodeId, ms: number, begin?: () => vo
   return sent
 }
 
-test('a new voter gets each command once, and joins', () => {
+test('a new voter on a slow link receives each command only once', () => {
   const group = withoutC(250_000)
   group.join('d')
   group.changeMembership('a', { voters: ['a', 'b', 'c', 'd'] })
@@ -70,7 +70,7 @@ test('a new voter gets each command once, and joins', () => {
   ])
 })
 
-test('a learner that misses heartbeats behind entries gets each command once', () => {
+test('a learner whose heartbeats queue behind entries on a slow link receives each command only once', () => {
   const members = { voters: ['a', 'b'], learners: ['l'] }
   const group: Group = new CoreCluster({ consensus: raft(), members })
   group.campaign('a')
@@ -81,7 +81,7 @@ test('a learner that misses heartbeats behind entries gets each command once', (
   expect([group.replica('l').appliedIndex, sent]).toEqual([COMMANDS + 1, COMMANDS])
 })
 
-test('a removed replica gets each command once, and its removal', () => {
+test('a removed replica on a slow link receives each command only once', () => {
   const group = withoutC(500_000)
   group.changeMembership('a', { voters: ['a', 'b'] })
   group.stabilize()
@@ -93,7 +93,7 @@ test('a removed replica gets each command once, and its removal', () => {
   ])
 })
 
-test('a peer that answers heartbeats and cannot write gets the entries of a probe once', () => {
+test('a leader sends entries only once to a peer that answers heartbeats but acknowledges no append', () => {
   const a = leader()
   a.propose(10)
   a.forget()
@@ -103,7 +103,7 @@ test('a peer that answers heartbeats and cannot write gets the entries of a prob
   expect(a.take('append', 'b').map(({ entries }) => entries.length)).toEqual([1, 0, 0])
 })
 
-test('a voter with a new disk that misses heartbeats behind entries gets each command once', () => {
+test('a wiped voter whose heartbeats queue behind entries on a slow link receives each command only once', () => {
   const group = withoutC(250_000)
   group.loseDisk('c')
   group.restart('c')

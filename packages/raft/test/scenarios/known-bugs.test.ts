@@ -1,4 +1,4 @@
-// Bugs that implementations of Raft are known to have had, one by one, at one core.
+// Regression tests, on a single core, for bugs that other implementations of Raft have had.
 import type { ConsensusInit, Entry, NodeId } from '@quorate/core'
 import {
   createRandom,
@@ -16,7 +16,7 @@ import { raft } from '../../src/index.ts'
 import type { RaftState } from '../../src/state/state.ts'
 import { append, Bench, entriesOf, snapshotAt, voted } from '../edges/edge-bench.ts'
 
-test('a refused pre-vote brings the later term', () => {
+test('a candidate adopts the later term of a refused pre-vote and becomes a follower', () => {
   const bench = new Bench(noTracer)
   bench.now = bench.core.wakeAt
   bench.step({ type: 'tick' })
@@ -26,7 +26,7 @@ test('a refused pre-vote brings the later term', () => {
   expect(bench.core.status()).toMatchObject({ role: 'follower', epoch: 5 })
 })
 
-test('a leader of an earlier term is told that there is a later one', () => {
+test('a replica answers an append or a pre-vote of an earlier term with its own term', () => {
   const bench = new Bench(noTracer)
   bench.from('b', append(3, [0, 0], entriesOf(1, 3)))
   const late = bench.from('c', append(2, [0, 0], entriesOf(1, 2)))
@@ -36,7 +36,7 @@ test('a leader of an earlier term is told that there is a later one', () => {
   expect(asked.sendAfterPersist).toMatchObject([{ message: { granted: false, term: 3 } }])
 })
 
-test('a promise that the disk does not remember yet does not leave', () => {
+test('a follower holds back its heartbeat reply until the new term is durable', () => {
   const bench = new Bench(noTracer)
   const beat = { round: 1, commit: 0, leaderCommit: 0, echo: 0, hibernate: false } as const
   const first = bench.from('b', { type: 'heartbeat', term: 1, ...beat, vouch: 0 })
@@ -81,14 +81,14 @@ function membersEntry(index: number, version: number, ...voters: NodeId[]): Entr
   return { index, epoch: 1, kind: 'membership', payload }
 }
 
-test('a replica that is the only voter elects itself at once only where that is committed', () => {
+test('a sole voter campaigns immediately only if the removal of the other voters is committed', () => {
   const entries = [...entriesOf(1, 1), membersEntry(2, 2, 'a')]
   expect(raft().create(started(entries, 2)).wakeAt).toBe(0)
   // The others may elect by the membership before.
   expect(raft().create(started(entries, 1)).wakeAt).toBeGreaterThanOrEqual(1_000)
 })
 
-test('a token of a read is not used again after a restart', () => {
+test('a follower does not reuse the IDs of forwarded reads after a restart', () => {
   const tokens = new Set<number>()
   for (let start = 0; start < 20; start++) {
     const core = raft().create({ ...started(entriesOf(1, 1), 1), random: createRandom(start) })
@@ -103,7 +103,7 @@ test('a token of a read is not used again after a restart', () => {
   expect(tokens.size).toBe(100)
 })
 
-test('entries under way for one peer are not taken for those of another', () => {
+test('entries that were read from disk for one peer are sent only to that peer', () => {
   const bench = new Bench(noTracer, {}, { logWindowBytesMax: 100 })
   bench.lead()
   const reply = { type: 'appendReply', term: 1, ok: true, hint: 0, hintTerm: 0 } as const
@@ -121,7 +121,7 @@ test('entries under way for one peer are not taken for those of another', () => 
   expect(send.map(({ to }) => to)).toEqual(['c'])
 })
 
-test('an older term is older, however large terms are', () => {
+test('a heartbeat from an older term is rejected even if the current term exceeds 32 bits', () => {
   const bench = new Bench(noTracer)
   const term = 2 ** 32 + 5
   bench.from('b', append(term, [0, 0], entriesOf(1, term)))
@@ -130,7 +130,7 @@ test('an older term is older, however large terms are', () => {
   expect(send).toMatchObject([{ message: { type: 'heartbeatReply', term, round: 0 } }])
 })
 
-test('only who asks by itself is reported to lack a leader', () => {
+test('a follower reports a member as leaderless only after a direct pre-vote request from that member', () => {
   const bench = new Bench(noTracer)
   bench.from('b', append(1, [0, 0], entriesOf(1, 1)))
   bench.persisted()
@@ -148,7 +148,7 @@ test('only who asks by itself is reported to lack a leader', () => {
 
 const acknowledged = { type: 'appendReply', term: 1, ok: true, hint: 0, hintTerm: 0 } as const
 
-test('a refusal proves nothing to be equal', () => {
+test('a rejected append does not advance the match index of the peer', () => {
   const bench = new Bench(noTracer)
   bench.lead()
   bench.step({ type: 'propose', id: 1, commands: [encodeUtf8('x'), encodeUtf8('y')] })
@@ -156,7 +156,7 @@ test('a refusal proves nothing to be equal', () => {
   expect(bench.core.status().peers).toMatchObject([{ id: 'b' }, { id: 'c', matchIndex: 0 }])
 })
 
-test('a log that was lost is believed only as far as it is equal', () => {
+test("a leader resets a peer's match index when a rejected append reveals a lost log", () => {
   const bench = new Bench(noTracer)
   bench.lead()
   bench.step({ type: 'propose', id: 1, commands: [encodeUtf8('x'), encodeUtf8('y')] })
@@ -167,7 +167,7 @@ test('a log that was lost is believed only as far as it is equal', () => {
   expect(bench.core.status().peers).toMatchObject([{ id: 'b' }, { id: 'c', matchIndex: 0 }])
 })
 
-test('alone in one half of a joint membership, a leader does not read alone', () => {
+test('in joint consensus, a leader that is the only new voter cannot confirm a read alone', () => {
   const bench = new Bench(noTracer)
   bench.lead()
   bench.from('b', { ...acknowledged, id: 1, index: 1, blank: 0 })
@@ -177,7 +177,7 @@ test('alone in one half of a joint membership, a leader does not read alone', ()
   expect(bench.step({ type: 'read', id: 2, mode: 'quorum' }).reads).toEqual([])
 })
 
-test('a snapshot in the middle of a change restores both halves', () => {
+test('a snapshot taken during joint consensus restores both the old and the new voters', () => {
   const bench = new Bench(noTracer)
   const joint = { ...membershipOf({ voters: ['a', 'd'] }, 2), outgoing: ['a', 'b', 'c'] }
   const snapshot = { ...snapshotAt(4, 1), membership: joint }
@@ -186,7 +186,7 @@ test('a snapshot in the middle of a change restores both halves', () => {
   expect(bench.core.status().membership).toEqual(joint)
 })
 
-test('a snapshot holds the members in force where it stands', () => {
+test('a snapshot records the membership at its own index, not a later membership in the log', () => {
   const bench = new Bench(noTracer)
   const entries = [...entriesOf(1, 1, 1), membersEntry(3, 2, 'a', 'b')]
   bench.from('b', append(1, [0, 0], entries, 2))
@@ -196,7 +196,7 @@ test('a snapshot holds the members in force where it stands', () => {
   expect(taken.persist?.snapshot?.membership).toMatchObject({ version: 1, voters: ['a', 'b', 'c'] })
 })
 
-test('a log cut back over two memberships brings back the one before both', () => {
+test('truncating two membership entries restores the membership that preceded both entries', () => {
   const bench = new Bench(noTracer)
   const changes = [membersEntry(2, 2, 'a', 'b'), membersEntry(3, 3, 'a')]
   bench.from('b', append(1, [0, 0], [...entriesOf(1, 1), ...changes]))
@@ -205,7 +205,7 @@ test('a log cut back over two memberships brings back the one before both', () =
   expect(bench.core.status().membership).toMatchObject({ version: 1, voters: ['a', 'b', 'c'] })
 })
 
-test('a snapshot never replaces a newer one', () => {
+test('a snapshot never replaces a newer snapshot', () => {
   const bench = new Bench(noTracer)
   bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1), 3))
   bench.persisted()
@@ -216,7 +216,7 @@ test('a snapshot never replaces a newer one', () => {
   expect(take(2)).toBeUndefined()
 })
 
-test('the answer to a read commits nothing', () => {
+test('a read reply from the leader does not advance the commit index of a follower', () => {
   const bench = new Bench(noTracer)
   bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1), 1))
   const [sent] = bench.step({ type: 'read', id: 1, mode: 'quorum' }).send
@@ -226,7 +226,7 @@ test('the answer to a read commits nothing', () => {
   expect(bench.core.status().commitIndex).toBe(1)
 })
 
-test('a change against another version of the membership is refused', () => {
+test('a membership change with the wrong expectedVersion is rejected with CONFLICT', () => {
   const bench = new Bench(noTracer)
   bench.lead()
   bench.from('b', { ...acknowledged, id: 1, index: 1, blank: 0 })
@@ -236,7 +236,7 @@ test('a change against another version of the membership is refused', () => {
   expect(bench.step({ ...change, id: 2, expectedVersion: 1 }).rejected).toEqual([])
 })
 
-test('a refusal that cannot be true sends nothing again that matches', () => {
+test('a leader does not resend acknowledged entries if the follower later claims to lack them', () => {
   const bench = new Bench(noTracer)
   bench.lead()
   bench.step({ type: 'propose', id: 1, commands: [encodeUtf8('x'), encodeUtf8('y')] })
@@ -248,7 +248,7 @@ test('a refusal that cannot be true sends nothing again that matches', () => {
   expect(c?.nextIndex).toBeGreaterThan(3)
 })
 
-test('a follower that does not know all that is committed does not sleep', () => {
+test("a follower does not hibernate until it has reached the leader's commit index", () => {
   const bench = new Bench(noTracer, { hibernateAfterMs: 500 })
   bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1), 1))
   const beat = { round: 1, echo: 0, hibernate: true, vouch: 0 } as const
@@ -258,7 +258,7 @@ test('a follower that does not know all that is committed does not sleep', () =>
   expect(bench.core.wakeAt).toBe(Number.POSITIVE_INFINITY)
 })
 
-test('a replica that is no voter is not counted, nor kept', () => {
+test('a candidate neither counts nor stores votes from replicas that are not voters', () => {
   const bench = new Bench(noTracer, { preVote: false })
   bench.now = bench.core.wakeAt
   bench.step({ type: 'tick' })
@@ -269,7 +269,7 @@ test('a replica that is no voter is not counted, nor kept', () => {
   expect(bench.core.status().role).toBe('candidate')
 })
 
-test('a message of the last term there is leaves room to campaign in', () => {
+test('a replica ignores a message with the maximum term, which would prevent later elections', () => {
   const bench = new Bench(noTracer)
   const beat = {
     round: 1,

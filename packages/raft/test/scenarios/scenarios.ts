@@ -1,5 +1,4 @@
-// What a transcript shows badly, because it is about time, size or options: each a function over a
-// whole group, so that tests of behaviour and of coverage run the same.
+// Scenarios of whole groups that depend on time, size or options. The coverage test runs them too.
 import type { ConsensusFactory, Limits, MembershipTarget, NodeId, Tracer } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -72,7 +71,7 @@ export function put(group: Group, id: NodeId, text: string): void {
 const abc: MembershipTarget = { voters: ['a', 'b', 'c'] }
 
 export const scenarios: Readonly<Record<string, Scenario>> = {
-  'leadership moves to the voter of highest priority, and stays'(context) {
+  'leadership moves to the voter with the highest priority and stays there'(context) {
     const group = groupOf(context, abc, {}, { own: { b: { priority: 2 }, c: { priority: 5 } } })
     elect(group, 'a')
     live(group, 3_000)
@@ -82,7 +81,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').running.status().epoch).toBe(epoch)
   },
 
-  'a replica that should not lead is elected only where no other can be'(context) {
+  'a voter that is told to avoid leading is elected only if no other voter can lead'(context) {
     const group = groupOf(context, abc, {}, { own: { a: { priority: 5 } } })
     elect(group, 'a')
     group.replica('a').running.avoidLeading?.(true)
@@ -106,7 +105,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
-  'a removed voter without pre-vote does not keep a voter that it does not know from being elected'(
+  'without pre-vote, a removed voter that keeps campaigning does not prevent the election of a new voter'(
     context,
   ) {
     const own = { d: { priority: 0 } }
@@ -130,7 +129,9 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter of priority 0 leads where only its log can win, until another one has it'(context) {
+  'a voter of priority 0 with the most complete log leads until another voter has caught up'(
+    context,
+  ) {
     for (const options of [{}, { preVote: false }, { hibernateAfterMs: 0 }]) {
       const group = groupOf(context, abc, options, { own: { c: { priority: 0 } } })
       elect(group, 'a')
@@ -147,7 +148,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter of priority 0 leads where those that should have lost their disks, until they count'(
+  'a voter of priority 0 leads until the higher-priority voter has recovered from losing its disk'(
     context,
   ) {
     for (const hibernateAfterMs of [0, 10_000]) {
@@ -164,7 +165,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter of priority 0 waits for others, and takes over when asked'(context) {
+  'a voter of priority 0 lets others win the election, but accepts a leadership transfer'(context) {
     const group = groupOf(context, abc, {}, { own: { a: { priority: 0 }, b: { priority: 0 } } })
     live(group, 3_000)
     expect(group.leader()).toBe('c')
@@ -189,7 +190,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').running.status()).toMatchObject({ role: 'leader', epoch })
   },
 
-  'a leader stays where entries take long to a follower that still asks for a leader'(context) {
+  'a leader does not hand over at once when its messages to one follower are lost'(context) {
     const group = groupOf(context, abc, { electionTimeoutMs: 100, heartbeatIntervalMs: 20 })
     elect(group, 'a')
     const { epoch } = group.replica('a').running.status()
@@ -201,7 +202,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'the one member that reaches a quorum comes to lead when no other does'(context) {
+  'the only voter that reaches a quorum becomes leader'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c', 'd', 'e'] })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -215,7 +216,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(leading).toBe('c')
   },
 
-  'one-way links do not raise the term without end'(context) {
+  'a link that works in only one direction does not make the term grow without bound'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     group.cut('a', 'c')
@@ -225,7 +226,9 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'x')
   },
 
-  'an idle group sleeps, wakes for a write, and elects when its leader has died'(context) {
+  'an idle group stops its heartbeats (hibernates) and wakes for a request or a lost connection'(
+    context,
+  ) {
     const group = groupOf(context, abc, { hibernateAfterMs: 500 })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -252,7 +255,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     put(group, 'b', 'z')
   },
 
-  'a group does not sleep before every member knows what is committed'(context) {
+  'a group does not hibernate until every member has the latest commit index'(context) {
     const group = groupOf(context, abc, { hibernateAfterMs: 500 })
     elect(group, 'a')
     group.partition(['a', 'b'], ['c'])
@@ -265,7 +268,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(2)
   },
 
-  'a witness votes and acknowledges without what was written'(context) {
+  'a witness receives no commands, and cannot become a full voter or the leader'(context) {
     const members = { voters: ['a', 'b', 'w'], witnesses: ['w'] }
     const group = groupOf(context, members, { hibernateAfterMs: 0 })
     elect(group, 'a')
@@ -285,7 +288,9 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(transfer)).toBe('INVALID_ARGUMENT')
   },
 
-  'a follower answers bounded staleness by itself, and asks where it cannot'(context) {
+  'a follower serves a read with maxStalenessMs locally only if its state is fresh enough'(
+    context,
+  ) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -304,7 +309,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(stale).state).toBe('done')
   },
 
-  'a read that no quorum confirms is given up'(context) {
+  'a read fails with NO_QUORUM if no quorum confirms it within readTimeoutMs'(context) {
     const group = groupOf(context, abc, { checkQuorum: false, readTimeoutMs: 2_000 })
     elect(group, 'a')
     group.partition(['a'], ['b'], ['c'])
@@ -317,7 +322,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(forwarded)).toBe('NO_QUORUM')
   },
 
-  'new voters that never come are given up, and stay learners'(context) {
+  'a membership change times out if the new voter never responds'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     const call = group.changeMembership('a', { voters: ['a', 'b', 'd'] })
@@ -332,7 +337,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(again).state).toBe('done')
   },
 
-  'a replica that lost its disk counts for nothing until a leader readmits it'(context) {
+  'a voter that lost its disk counts towards no quorum until a leader readmits it'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -358,7 +363,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a leader forgets what a peer acknowledged that has lost its disk'(context) {
+  'a leader sends the whole log again to a follower that lost its disk'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     for (let at = 0; at < 5; at++) put(group, 'a', `v${at}`)
@@ -371,7 +376,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
-  'flexible quorums commit with fewer and elect with more'(context) {
+  'with commitSlack 1, five voters need two to commit and four to elect a leader'(context) {
     const commitQuorum = (voters: number): number => Math.max(1, Math.floor(voters / 2))
     const five = { voters: ['a', 'b', 'c', 'd', 'e'] }
     const group = groupOf(context, five, { commitSlack: 1 }, { commitQuorum })
@@ -390,7 +395,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.history.length).toBeGreaterThanOrEqual(4)
   },
 
-  'an entry commits only once two zones hold it'(context) {
+  'with commitZones 2, an entry commits only once it is stored in two zones'(context) {
     const zones = { a: 'x', b: 'x', c: 'x', d: 'y', e: 'y' }
     const five = { voters: ['a', 'b', 'c', 'd', 'e'] }
     const group = groupOf(context, five, { zones, commitZones: 2 })
@@ -404,7 +409,9 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'proposals beyond what may wait are refused, and what has no bytes is let in'(context) {
+  'a leader rejects proposals beyond its limits, but exempts empty commands from the byte limit'(
+    context,
+  ) {
     const limits = {
       uncommittedBytesMax: 10,
       pendingCallsMax: 8,
@@ -430,7 +437,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     for (let at = 0; at < 100; at++) put(group, 'a', 'abcdefghij')
   },
 
-  'a process that is always late still campaigns'(context) {
+  'a follower whose timers always fire late still campaigns'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     group.crash('a')

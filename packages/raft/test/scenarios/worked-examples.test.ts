@@ -44,7 +44,7 @@ test('the election restriction prefers a higher last term to a longer log', () =
   expect([sent(longer), sent(later)]).toMatchObject([{ granted: false }, { granted: true }])
 })
 
-test('conflict backtracking skips a term on each side, and takes two requests', () => {
+test("a leader skips whole terms to find where a follower's log diverges", () => {
   const leader = withLog(4, [1, 1, 3, 3, 3, 3])
   const follower = withLog(4, [1, 1, 2, 4, 4, 4])
   const first = sent(win(leader))
@@ -65,7 +65,7 @@ test('an entry of an earlier term commits only with an entry of the current term
   expect(leader.core.status().commitIndex).toBe(3)
 })
 
-test('a lease lasts 900 ms from the sending of its heartbeat round', () => {
+test('a leader lease lasts 900 ms from when the heartbeats were sent', () => {
   const leader = withLog(1, [1])
   win(leader)
   leader.from('b', acknowledgement(2, 2))
@@ -80,18 +80,24 @@ test('a lease lasts 900 ms from the sending of its heartbeat round', () => {
 })
 
 test.each([
-  { length: 40, term: 2, fetches: true, lastIndex: 100 },
-  { length: 105, term: 2, fetches: true, lastIndex: 100 },
-  { length: 105, term: 3, fetches: false, lastIndex: 105 },
-])(
-  'a snapshot at 100 of term 3 leaves $length entries of term $term ending at $lastIndex',
-  ({ length, term, fetches, lastIndex }) => {
-    const terms = Array.from({ length }, () => term)
-    const follower = withLog(3, terms)
-    const snapshot = snapshotAt(100, 3)
-    const offer = { type: 'snapshotOffer', term: 3, id: 2, snapshot, others: [] } as const
-    expect(follower.from('b', offer).fetchSnapshot !== undefined).toBe(fetches)
-    if (fetches) follower.step({ type: 'snapshotFetched', snapshot })
-    expect(follower.core.status()).toMatchObject({ commitIndex: 100, lastIndex })
-  },
-)
+  [
+    'replaces a log that ends before the offered snapshot',
+    { length: 40, term: 2, fetches: true, lastIndex: 100 },
+  ],
+  [
+    'replaces a longer log that conflicts with the offered snapshot',
+    { length: 105, term: 2, fetches: true, lastIndex: 100 },
+  ],
+  [
+    'keeps a longer log that matches the offered snapshot',
+    { length: 105, term: 3, fetches: false, lastIndex: 105 },
+  ],
+])('a follower %s', (_name, { length, term, fetches, lastIndex }) => {
+  const terms = Array.from({ length }, () => term)
+  const follower = withLog(3, terms)
+  const snapshot = snapshotAt(100, 3)
+  const offer = { type: 'snapshotOffer', term: 3, id: 2, snapshot, others: [] } as const
+  expect(follower.from('b', offer).fetchSnapshot !== undefined).toBe(fetches)
+  if (fetches) follower.step({ type: 'snapshotFetched', snapshot })
+  expect(follower.core.status()).toMatchObject({ commitIndex: 100, lastIndex })
+})

@@ -19,22 +19,22 @@ const lostOfTwo = {
   mayEnd: true,
 } as const
 
-describe('every promise holds, and the group works again afterwards', () => {
+describe('a group stays safe and recovers from random faults with', () => {
   test.each<[string, Omit<ChaosOptions, 'seed' | 'steps'>]>([
     ['three voters', {}],
     [
-      'three voters without pre-vote and check-quorum',
+      'three voters (pre-vote and check-quorum off)',
       { raft: { preVote: false, checkQuorum: false } },
     ],
     ['five voters', { members: { voters: ['a', 'b', 'c', 'd', 'e'] } }],
-    ['members that change', { changes: true }],
-    ['members that change, some of them witnesses', { changes: true, witnesses: true }],
+    ['membership changes', { changes: true }],
+    ['membership changes that include witnesses', { changes: true, witnesses: true }],
     [
-      'a member that comes back without its data',
+      'a member that is removed and added again without its data',
       { members: { voters: ['a', 'b', 'c', 'd', 'e'] }, returning: true },
     ],
     [
-      'a member that comes back without its data, without pre-vote and check-quorum',
+      'a member that is removed, wiped and added again (pre-vote and check-quorum off)',
       { returning: true, raft: { preVote: false, checkQuorum: false } },
     ],
     [
@@ -42,25 +42,25 @@ describe('every promise holds, and the group works again afterwards', () => {
       { members: { voters: ['a', 'b', 'c', 'd', 'e'] }, wiped: true, commitQuorum: withoutOne },
     ],
     [
-      'a member of three that loses its disk at any moment, without pre-vote and check-quorum',
+      'one of three voters losing its disk at any moment (pre-vote and check-quorum off)',
       { wiped: true, raft: { preVote: false, checkQuorum: false }, commitQuorum: withoutOne },
     ],
-    ['one of two that loses its disk at any moment', lostOfTwo],
+    ['one of two voters losing its disk at any moment', lostOfTwo],
     [
-      'one of two that loses its disk at any moment, without pre-vote and check-quorum',
+      'one of two voters losing its disk at any moment (pre-vote and check-quorum off)',
       { ...lostOfTwo, raft: { preVote: false, checkQuorum: false } },
     ],
-    ['members that change, one of which loses its disk', { changes: true, ...lost }],
+    ['membership changes and a member that loses its disk', { changes: true, ...lost }],
     ['a witness', { members: { voters: ['a', 'b', 'c', 'w'], witnesses: ['w'] } }],
     [
-      'a witness that comes, goes and is given other roles',
+      'a witness that is removed, added and given other roles',
       { members: { voters: ['a', 'b', 'w'], witnesses: ['w'] }, changes: true },
     ],
-    ['tight limits', { limits: tight }],
-    ['a group that sleeps when idle', { raft: { hibernateAfterMs: 300 } }],
+    ['very low resource limits', { limits: tight }],
+    ['hibernation', { raft: { hibernateAfterMs: 300 } }],
     ['priorities and leadership transfer', { raft: { priority: 3 } }],
     [
-      'five voters of which two commit and four elect',
+      'five voters, a commit quorum of two and an election quorum of four',
       {
         members: { voters: ['a', 'b', 'c', 'd', 'e'] },
         raft: { commitSlack: 1 },

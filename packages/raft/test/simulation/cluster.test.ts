@@ -1,4 +1,4 @@
-// A whole group on the simulator's synchronous cluster: what a user of the package relies on.
+// Runs the shared suite for whole groups against Raft, on the simulator's synchronous cluster.
 import { groupSuite } from '@quorate/test-support/sim/group-suite'
 import { raft } from '../../src/index.ts'
 

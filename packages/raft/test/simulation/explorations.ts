@@ -87,7 +87,7 @@ export const elections: readonly Exploration<RaftMessage>[] = [
     isExhaustive: true,
   },
   {
-    name: 'two candidates',
+    name: 'two competing candidates',
     options: { ...base, timeouts: 2 },
   },
   {
@@ -96,15 +96,15 @@ export const elections: readonly Exploration<RaftMessage>[] = [
     isExhaustive: true,
   },
   {
-    name: 'elections from logs that differ',
+    name: 'elections among diverged logs',
     options: { ...base, prepare: diverged, timeouts: 2 },
   },
   {
-    name: 'elections from logs that differ, with a crash and a disk that answers at once',
+    name: 'elections among diverged logs, with a crash and instant disk writes',
     options: { ...base, prepare: diverged, timeouts: 2, crashes: 1, persistAtOnce: true },
   },
   {
-    name: 'a change of leader while an entry is on its way, with a message that comes twice',
+    name: 'a leader change while an entry is in flight, with a duplicated message',
     options: {
       ...base,
       prepare: led,
@@ -115,7 +115,7 @@ export const elections: readonly Exploration<RaftMessage>[] = [
     },
   },
   {
-    name: 'a member that comes back without its data, while what it said before is under way',
+    name: 'the return of a wiped member whose old messages are still in flight',
     options: {
       ...base,
       prepare: returned,
@@ -129,20 +129,20 @@ export const elections: readonly Exploration<RaftMessage>[] = [
 
 export const changes: readonly Exploration<RaftMessage>[] = [
   {
-    name: 'a change of leader while an entry is on its way',
+    name: 'a leader change while an entry is in flight',
     options: { ...base, prepare: led, timeouts: 1, proposals: 1 },
     isExhaustive: true,
   },
   {
-    name: 'two entries, a timeout and a crash',
+    name: 'two proposals, an election timeout and a crash',
     options: { ...base, prepare: led, timeouts: 1, proposals: 2, crashes: 1, persistAtOnce: true },
   },
   {
-    name: 'a read while the leader changes',
+    name: 'a read during a leader change',
     options: { ...base, prepare: led, timeouts: 1, proposals: 1, reads: 1, persistAtOnce: true },
   },
   {
-    name: 'a voter removed while the leader changes',
+    name: 'the removal of a voter during a leader change',
     options: {
       ...base,
       prepare: led,
@@ -153,7 +153,7 @@ export const changes: readonly Exploration<RaftMessage>[] = [
     isExhaustive: true,
   },
   {
-    name: 'joint consensus while the leader changes',
+    name: 'joint consensus during a leader change',
     options: {
       ...base,
       members: { voters: ['a', 'b'], learners: ['c'] },
@@ -165,15 +165,15 @@ export const changes: readonly Exploration<RaftMessage>[] = [
     isExhaustive: true,
   },
   {
-    name: 'a snapshot fetched while the leader changes',
+    name: 'a snapshot fetch during a leader change',
     options: { ...base, prepare: behind, timeouts: 2, proposals: 1, persistAtOnce: true },
   },
   {
-    name: 'leadership transferred, with a crash',
+    name: 'a leadership transfer with a crash',
     options: { ...base, prepare: led, transfers: 1, proposals: 1, crashes: 1, persistAtOnce: true },
   },
   {
-    name: 'a refill while the leader changes',
+    name: 'a state transfer during a leader change',
     options: {
       ...base,
       prepare: waiting,

@@ -2,6 +2,9 @@
 import { test } from 'vitest'
 import { elections, expectSafe } from './explorations.ts'
 
-test.each(elections)('$name', (exploration) => {
-  expectSafe(exploration)
-})
+test.each(elections.map((each) => [each.name, each] as const))(
+  'every explored order of events is safe for %s',
+  (_name, exploration) => {
+    expectSafe(exploration)
+  },
+)

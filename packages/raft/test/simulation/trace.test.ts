@@ -16,7 +16,7 @@ function traced(marks: boolean): string[] {
   return lines
 }
 
-test('is the same for the same run, line by line, in a stable form', () => {
+test('the same run produces the same trace, in a stable format', () => {
   const lines = traced(false)
   expect(lines).toEqual(traced(false))
   expect(lines.slice(0, 4)).toEqual([
@@ -28,7 +28,7 @@ test('is the same for the same run, line by line, in a stable form', () => {
   expect(lines.at(-1)).toContain('"event":"commit"')
 })
 
-test('holds coverage marks where asked for', () => {
+test('a trace contains coverage marks only if they are requested', () => {
   expect(traced(false).some((line) => line.includes('"event":"mark"'))).toBe(false)
   expect(traced(true).some((line) => line.includes('"event":"mark"'))).toBe(true)
 })

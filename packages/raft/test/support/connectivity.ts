@@ -67,22 +67,22 @@ function recovery(group: Group, timeoutsMax = 30): number {
 
 /** Each pattern, made in a group of which `a` leads. */
 const patterns: Readonly<Record<string, (group: Group) => void>> = {
-  'quorum loss: the leader still hears one member, which alone reaches a quorum'(group) {
+  'a group recovers when all links fail except those of one follower'(group) {
     put(group, 'a', 'x')
     star(group, 'c')
   },
-  'constrained election: that member lacks entries, and the leader reaches it'(group) {
+  'a group recovers when only a follower with an outdated log reaches a quorum'(group) {
     group.partition(['a', 'b', 'd', 'e'], ['c'])
     for (let at = 0; at < 5; at++) put(group, 'a', `v${at}`)
     star(group, 'c')
   },
-  'constrained election: that member lacks entries, and the leader is gone'(group) {
+  'a group recovers when the leader crashes and only an outdated follower reaches a quorum'(group) {
     group.partition(['a', 'b', 'd', 'e'], ['c'])
     for (let at = 0; at < 5; at++) put(group, 'a', `v${at}`)
     star(group, 'c')
     group.crash('a')
   },
-  'constrained election: what that member lacks has been compacted'(group) {
+  'a group recovers when the only voter that reaches a quorum lacks compacted entries'(group) {
     group.partition(['a', 'b', 'd', 'e'], ['c'])
     for (let at = 0; at < 5; at++) put(group, 'a', `v${at}`)
     live(group, 200)
@@ -91,7 +91,7 @@ const patterns: Readonly<Record<string, (group: Group) => void>> = {
     star(group, 'c')
     group.crash('a')
   },
-  'chain: each hears its neighbours only'(group) {
+  'a group recovers when its members form a chain and reach only their neighbours'(group) {
     put(group, 'a', 'x')
     group.heal()
     for (const [at, one] of group.ids.entries()) {
@@ -140,7 +140,7 @@ function recovering(): Record<string, Scenario> {
 export const connectivity: Readonly<Record<string, Scenario>> = {
   ...recovering(),
 
-  'a leader that loses its quorum names as its heir whom it hears'(context) {
+  'a leader that loses its quorum transfers leadership to the last reachable voter'(context) {
     const group = groupOf(context, five)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -150,14 +150,16 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(group.replica('a').running.status().role).toBe('follower')
   },
 
-  'a preferred voter that reaches no quorum interrupts the leader less and less often'(context) {
+  'a higher-priority voter that reaches no quorum is offered leadership less and less often'(
+    context,
+  ) {
     const [group, asked] = preferringA(context, five)
     star(group, 'c')
     live(group, 4_000)
     expect(asked.map((at) => at - (asked[0] as number))).toEqual([0, 1_000, 3_000])
   },
 
-  'a preferred voter that does not reach a member gets leadership back more and more rarely'(
+  'leadership returns more and more rarely to a higher-priority voter that cannot reach one member'(
     context,
   ) {
     const [group, asked] = preferringA(context, { voters: ['a', 'b', 'c'] })
@@ -167,7 +169,9 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(asked.map((at) => at - (asked[0] as number))).toEqual([0, 1_000, 3_000])
   },
 
-  'a preferred voter gets leadership back without a pause after a requested transfer'(context) {
+  'the highest-priority voter regains leadership without a pause after a requested transfer'(
+    context,
+  ) {
     const [group] = preferringA(context, { voters: ['a', 'b', 'c'] })
     for (let round = 0; round < 2; round++) {
       group.transfer('a', 'b')
@@ -176,7 +180,9 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a new leader that reaches too few zones transfers leadership to one that can commit'(context) {
+  'a new leader that reaches too few zones transfers leadership to a voter that can commit'(
+    context,
+  ) {
     const group = groupOf(context, three, twoZones)
     group.cut('a', 'c')
     group.cut('c', 'a')
@@ -184,7 +190,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(recovery(group, 5)).toBeLessThan(4)
   },
 
-  'a leader that loses the witness of another zone transfers leadership'(context) {
+  'a leader that cannot reach the witness in a required zone transfers leadership'(context) {
     const group = groupOf(context, { ...three, witnesses: ['c'] }, twoZones)
     // The witness stays in a term before that of the leader.
     elect(group, 'b')
@@ -196,14 +202,16 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(recovery(group, 6)).toBeLessThan(5)
   },
 
-  'a leader that gets no answers from another zone transfers leadership'(context) {
+  'a leader that gets no responses from a required zone transfers leadership'(context) {
     const group = groupOf(context, three, twoZones)
     elect(group, 'a')
     group.cut('c', 'a')
     expect(recovery(group, 6)).toBeLessThan(5)
   },
 
-  'a leader waits 150 election timeouts for a zone that it hears and does not reach'(context) {
+  'a leader whose messages to a required zone are lost waits 150 election timeouts before handing over'(
+    context,
+  ) {
     const options = { ...twoZones, electionTimeoutMs: 60, heartbeatIntervalMs: 20 }
     const group = groupOf(context, three, options)
     elect(group, 'a')
@@ -217,7 +225,9 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').running.status().commitIndex).toBeGreaterThan(lastIndex)
   },
 
-  'a transfer on request ends the wait for a zone that the leader does not reach'(context) {
+  'a requested leadership transfer restores commits at once when the leader cannot reach a required zone'(
+    context,
+  ) {
     const group = groupOf(context, three, twoZones)
     elect(group, 'a')
     group.cut('a', 'c')
@@ -227,7 +237,9 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(recovery(group, 2)).toBeLessThan(1)
   },
 
-  'a leader stays where only a witness or a voter of priority 0 links it to a zone'(context) {
+  'a leader that cannot reach a required zone never hands over to a witness or priority-0 voter'(
+    context,
+  ) {
     const options = { ...twoZones, electionTimeoutMs: 60, heartbeatIntervalMs: 20 }
     for (const group of [
       groupOf(context, { ...three, witnesses: ['b'] }, options),
@@ -245,7 +257,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'without check-quorum a leader that has lost its quorum may stay'(context) {
+  'without checkQuorum, a leader that has lost its quorum does not step down'(context) {
     const options = { checkQuorum: false, electionTimeoutMs: 60, heartbeatIntervalMs: 20 }
     const group = groupOf(context, three, options)
     elect(group, 'a')
@@ -256,7 +268,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect([group.leader(), group.calls.get(call).state]).toEqual(['a', 'open'])
   },
 
-  'a leader stays while a zone is down, and its followers stop probing once it is back'(context) {
+  'a leader keeps leading while a required zone is down'(context) {
     const group = groupOf(context, three, { ...twoZones, hibernateAfterMs: 0 })
     elect(group, 'a')
     const { epoch } = group.replica('a').running.status()
@@ -279,7 +291,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
   },
 
-  'a leader that took over for a member transfers for another after 160 election timeouts'(
+  'a leader that took over to reach a cut-off member waits 160 election timeouts before the next handover'(
     context,
   ) {
     const group = groupOf(context, four, { electionTimeoutMs: 60, heartbeatIntervalMs: 20 })
@@ -296,7 +308,9 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
-  'a leader that took over for a member does not stay where it reaches too few zones'(context) {
+  'a leader that took over to reach a cut-off member hands over if it reaches too few zones'(
+    context,
+  ) {
     const options = { zones: { a: 'x', b: 'x', c: 'x', d: 'y' }, commitZones: 2 }
     const group = groupOf(context, four, options)
     elect(group, 'a')
@@ -308,7 +322,9 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(recovery(group, 6)).toBeLessThan(5)
   },
 
-  'two voters that reach too few zones do not keep leadership from one that reaches all'(context) {
+  'leadership moves past two voters that reach too few zones and ends at the voter that reaches all zones'(
+    context,
+  ) {
     const options = { zones: { a: 'x', b: 'x', c: 'x', d: 'y', e: 'z' }, commitZones: 3 }
     const group = groupOf(context, five, options)
     elect(group, 'a')
@@ -322,7 +338,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('c')
   },
 
-  'a leader that reaches too few zones transfers leadership during a change of members'(context) {
+  'a leader that reaches too few zones transfers leadership during a membership change'(context) {
     const { voters } = three
     const group = groupOf(context, { voters, learners: ['l'] }, twoZones)
     elect(group, 'a')
@@ -333,7 +349,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').running.status().membership.learners).toEqual([])
   },
 
-  'a vote that was passed on counts for the voter, once, and not for who passed it on'(context) {
+  'a candidate counts each voter once, even if responses are duplicated or relayed'(context) {
     const group = groupOf(context, five, { preVote: false })
     elect(group, 'a')
     group.crash('a')
@@ -353,7 +369,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'y')
   },
 
-  'requests are passed on only after a campaign that came to no end'(context) {
+  'vote requests are not relayed in a fully connected group'(context) {
     const group = groupOf(context, five)
     let relayed = 0
     group.watch = (event) => {
@@ -369,7 +385,7 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(relayed).toBe(0)
   },
 
-  'a member that hears a leader passes nothing on'(context) {
+  'a follower that hears from its leader does not relay vote requests'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c'] })
     elect(group, 'a')
     group.cut('a', 'c')

@@ -1,4 +1,4 @@
-// Groups of two: there is no quorum without the other one, but what it has lost the last leader knows.
+// Groups of two voters, one of which loses its disk or has a damaged log.
 import type { IndexRange, NodeId } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
@@ -58,7 +58,7 @@ function expectNoSecondGroup(group: Group): void {
 }
 
 export const pairs: Readonly<Record<string, Scenario>> = {
-  'a group of two goes on without the member whose disk was replaced, and takes it back'(context) {
+  'a group of two voters can remove and re-add a voter that lost its disk'(context) {
     const group = groupOf(context, { voters: ['a', 'b'] })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -76,7 +76,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a group of two goes on with the member whose disk was replaced, one after the other'(context) {
+  'a group of two voters keeps working when both disks are replaced in turn'(context) {
     for (const hibernateAfterMs of [0, 500]) {
       const group = groupOf(context, { voters: ['a', 'b'] }, { hibernateAfterMs })
       elect(group, 'a')
@@ -108,7 +108,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'the last leader of two leads again after it has lost an entry that the new disk of the other has'(
+  'in a group of two, a restarted leader is re-elected even if its wiped follower has a longer log'(
     context,
   ) {
     for (const options of [{}, { preVote: false }]) {
@@ -135,7 +135,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'the last leader of two gives no vote to a removed voter that has the same log'(context) {
+  'in a group of two, a restarted leader does not vote for a removed voter with an equal log'(
+    context,
+  ) {
     for (let seed = 1; seed <= 8; seed++) {
       const group = groupOf(context, abc, { preVote: false }, { seed })
       elect(group, 'a')
@@ -151,7 +153,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a leader of two that leaves commits nothing that a crash would hide from it'(context) {
+  'in a group of two, a leader that is removing itself commits only entries on its own disk'(
+    context,
+  ) {
     const group = groupOf(context, { voters: ['a', 'b'] })
     elect(group, 'a')
     const { commitIndex } = group.replica('a').running.status()
@@ -169,9 +173,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'y')
   },
 
-  'the last leader of two leads again after the other has lost its disk, though it has started again'(
-    context,
-  ) {
+  'in a group of two, a restarted leader is re-elected after the follower loses its disk'(context) {
     for (const options of [{}, { preVote: false }, { hibernateAfterMs: 500 }]) {
       const group = groupOf(context, { voters: ['a', 'b'] }, options)
       elect(group, 'a')
@@ -190,7 +192,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'the last leader of two leads again though it has written nothing since a third voter left'(
+  'in a group just reduced to two, a restarted leader is re-elected after the follower loses its disk'(
     context,
   ) {
     const group = groupOf(context, abc)
@@ -207,9 +209,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'y')
   },
 
-  'a voter whose last leader has lost its disk leads nothing, since it may have been removed'(
-    context,
-  ) {
+  'in a group of two, the follower cannot become leader after the leader loses its disk'(context) {
     const group = groupOf(context, { voters: ['a', 'b'] })
     elect(group, 'b')
     put(group, 'b', 'x')
@@ -224,7 +224,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBeUndefined()
   },
 
-  'the last leader of two does not lead without a third voter that it had added when it crashed'(
+  'a leader that crashed while adding a third voter cannot be re-elected by a wiped follower alone'(
     context,
   ) {
     const group = groupOf(context, { voters: ['a', 'b'] })
@@ -253,7 +253,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'y')
   },
 
-  'a group is none of two, for a voter that lost its disk, while a third may lead it'(context) {
+  'a deposed leader cannot use a wiped follower to commit a change from three voters to two'(
+    context,
+  ) {
     const group = groupOf(context, abc, { preVote: false, checkQuorum: false })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -279,7 +281,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'z')
   },
 
-  'a group of two takes a third member, or another, while one has lost its disk'(context) {
+  'a group of two voters can change its membership after the follower loses its disk'(context) {
     for (const target of [
       { voters: ['a', 'b', 'c'] },
       { voters: ['a', 'c'] },
@@ -305,7 +307,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a group of two outlives that an entry which only one of them had cannot be read'(context) {
+  "a group of two voters elects a leader although one voter's uncommitted entry is damaged"(
+    context,
+  ) {
     const { group, rot } = damaged(context)
     group.propose('b', encodeUtf8('y'))
     group.persist('b')
@@ -320,9 +324,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'z')
   },
 
-  'a replica that was removed from a group of two is not elected where that cannot be read any more'(
-    context,
-  ) {
+  'a voter removed from a group of two is not elected when the removal entry is damaged'(context) {
     // Each candidacy of a is written down at b.
     const { group, rot } = damaged(context, { preVote: false })
     const removed = group.changeMembership('b', { voters: ['b'] })
@@ -341,7 +343,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.leader(), 'at the second start').toBeUndefined()
   },
 
-  'the only voter keeps what it acknowledged right after it removed the other one'(context) {
+  'a voter removed from a group of two is not elected if it lacks a later acknowledged write'(
+    context,
+  ) {
     const { group, rot } = damaged(context)
     group.changeMembership('b', { voters: ['b'] })
     const call = group.propose('b', encodeUtf8('y'))
@@ -357,7 +361,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBeUndefined()
   },
 
-  'no log wins without an entry that cannot be read where one of two commits alone'(context) {
+  'with commitSlack, a group of two elects no leader if the only copy of a committed entry is damaged'(
+    context,
+  ) {
     const { group, rot } = damaged(context, { commitSlack: 1, checkQuorum: false })
     put(group, 'b', 'y')
     group.crash('b')
@@ -368,7 +374,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBeUndefined()
   },
 
-  'a candidate that lost its term is not the last leader after a restart'(context) {
+  'in a group of two, a former losing candidate is not elected after the leader loses its disk'(
+    context,
+  ) {
     const group = groupOf(context, abc, { preVote: false })
     group.campaign('b')
     group.persist('b')
@@ -386,7 +394,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expectNoSecondGroup(group)
   },
 
-  'a leader of two stores its own removal before the other voter gets it'(context) {
+  'in a group of two, a leader stores its own removal before replicating that entry'(context) {
     for (const isStored of [false, true]) {
       const group = groupOf(context, { voters: ['a', 'b'] })
       elect(group, 'a')
@@ -399,7 +407,7 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter that left a group of two does not raise its term without a pre-vote'(context) {
+  'a voter removed from a group of two does not depose the leader on reconnecting'(context) {
     const group = groupOf(context, { voters: ['a', 'b'] })
     elect(group, 'a')
     // It never learns that its removal is committed.
@@ -417,7 +425,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.replica('a').appliedIndex).toBe(group.replica('b').appliedIndex)
   },
 
-  'a new leader of two does not count a lost disk while a learner may have been promoted'(context) {
+  'a leader and a wiped follower cannot commit if a learner may have become a third voter'(
+    context,
+  ) {
     const members = { voters: ['a', 'b'], learners: ['c'] }
     const group = groupOf(context, members, { preVote: false, checkQuorum: false })
     elect(group, 'a')
@@ -445,7 +455,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('open')
   },
 
-  'a group is none of two where the entries that added a third voter cannot be read'(context) {
+  'two voters need the third member to elect a leader if the entry that added that member is damaged'(
+    context,
+  ) {
     const { group, rot } = damaged(context)
     group.restart('a')
     group.join('c')

@@ -1,5 +1,5 @@
-// Refills on request: a replica's state is replaced by a snapshot of the group while its log, and
-// what it acknowledged, stay what they are.
+// State transfers (refills): a snapshot replaces the state of a replica, which keeps the entries that it has
+// acknowledged.
 import { encodeUtf8 } from '@quorate/core'
 import { expect } from 'vitest'
 import { append, Bench, entriesOf, snapshotAt } from '../edges/edge-bench.ts'
@@ -34,7 +34,7 @@ export function liveWithout(group: Group, ms: number): void {
 }
 
 export const refills: Readonly<Record<string, Scenario>> = {
-  'a voter that has the entries of an offered snapshot counts during its fetch'(context) {
+  'a voter that is fetching a snapshot still counts for commits if its log is complete'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -56,7 +56,9 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(refill).state).toBe('done')
   },
 
-  'a leader does not transfer leadership to a preferred voter that is being refilled'(context) {
+  'a leader does not transfer leadership to a higher-priority voter that is fetching a snapshot'(
+    context,
+  ) {
     const own = { b: { priority: 2 } }
     const group = groupOf(context, abc, {}, { own })
     elect(group, 'a')
@@ -73,7 +75,9 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'a member is sent another snapshot where the bytes of the latest are lost'(context) {
+  "a follower catches up from a new snapshot if the leader has lost the previous snapshot's data"(
+    context,
+  ) {
     for (const busy of [true, false]) {
       const group = groupOf(context, abc)
       elect(group, 'a')
@@ -91,7 +95,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'an idle follower that has applied everything is refilled'(context) {
+  'a state transfer installs a snapshot on a follower that is already up to date'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -105,7 +109,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'no read is answered from a state that is to be replaced'(context) {
+  'a follower serves no read from its old state during a state transfer'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -127,7 +131,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     for (const read of reads) expect(group.calls.get(read).state).toBe('done')
   },
 
-  'a read in an idle group ends after a refill has failed'(context) {
+  'a pending read completes after a state transfer has failed in an idle group'(context) {
     for (const mode of ['quorum', 'lease', { maxStalenessMs: 60_000 }] as const) {
       const group = groupOf(context, abc, { readTimeoutMs: 30_000 })
       elect(group, 'a')
@@ -148,7 +152,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a confirmed read ends with the refill that it waited for'(context) {
+  'a confirmed read waits for a state transfer, even beyond readTimeoutMs'(context) {
     for (const mode of ['quorum', 'lease', { maxStalenessMs: 60_000 }] as const) {
       // Shorter than the refill, and than the time after which a read is sent again.
       const group = groupOf(context, abc, { readTimeoutMs: 250 })
@@ -165,7 +169,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a follower under load is refilled, and counts all the while'(context) {
+  'a follower keeps acknowledging writes during its state transfer'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     group.crash('c')
@@ -182,7 +186,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a refill keeps what the replica acknowledged, and its leader may be lost with the rest'(
+  'entries that a follower acknowledges during a state transfer survive a crash of the leader'(
     context,
   ) {
     const group = groupOf(context, abc)
@@ -218,7 +222,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.history.length).toBeGreaterThanOrEqual(5)
   },
 
-  'a refill outlives its leader, and asks the next one'(context) {
+  'a state transfer completes under the next leader if the leader crashes'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -234,9 +238,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a replica that waits to be refilled does not come to lead, and gives up without a leader'(
-    context,
-  ) {
+  'a follower that waits for a state transfer does not campaign'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     live(group, 200)
@@ -253,7 +255,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBeDefined()
   },
 
-  'a candidate that is to be refilled stands back'(context) {
+  'a candidate becomes a follower when a state transfer is requested'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     live(group, 200)
@@ -267,7 +269,9 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'leaders, witnesses and those that wait already are refused'(context) {
+  'a state transfer is refused on a leader, on a witness and during another state transfer'(
+    context,
+  ) {
     const group = groupOf(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
     elect(group, 'a')
     expect(group.rejection(group.refill('a'))).toBe('CONFLICT')
@@ -278,7 +282,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a fetch that fails is asked for again, at a bounded pace'(context) {
+  'a failed snapshot fetch is retried at a limited rate'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -313,7 +317,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a refill in a group that sleeps wakes it'(context) {
+  'a state transfer wakes a hibernating group'(context) {
     const group = groupOf(context, abc, { hibernateAfterMs: 500 })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -328,7 +332,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a learner and one that starts empty are refilled like any other'(context) {
+  'a state transfer completes on a learner, and on a new replica after it joins'(context) {
     const group = groupOf(context, { voters: ['a', 'b'], learners: ['l'] })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -344,7 +348,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(second).state).toBe('done')
   },
 
-  'while it waits nothing is applied, and no snapshot of the old state is taken'({ tracer }) {
+  'a follower that waits for a state transfer applies no entries'({ tracer }) {
     const bench = new Bench(tracer, {}, { logWindowBytesMax: 1, applyBytesMax: 1 })
     bench.from('b', append(1, [0, 0], entriesOf(1, 1, 1, 1, 1, 1)))
     bench.persisted()
@@ -387,7 +391,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'applied', index: 3 }).completed).toEqual([{ id: 7 }])
   },
 
-  'a leader offers what it has, has a snapshot taken, or appends what one can stand behind'({
+  "a leader answers a state transfer request with a newer snapshot than the follower's state"({
     tracer,
   }) {
     const bench = new Bench(tracer)

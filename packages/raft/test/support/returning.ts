@@ -1,5 +1,5 @@
-// A replica that comes back under its id with nothing: what its earlier incarnation said may still be
-// under way, and must count for nothing that it does now.
+// A replica returns under its old id with an empty disk. Messages that it sent earlier may still be in flight, and
+// must not count.
 import type { Membership, NodeId } from '@quorate/core'
 import {
   createRandom,
@@ -62,7 +62,7 @@ function replaceDisk(group: Group, id: NodeId): void {
 }
 
 export const returning: Readonly<Record<string, Scenario>> = {
-  'an idle group outlives that its disks are replaced one after the other'(context) {
+  'an idle group keeps working when the disks of its followers are replaced in turn'(context) {
     for (const hibernateAfterMs of [0, 500]) {
       const group = groupOf(context, abc, { hibernateAfterMs })
       elect(group, 'a')
@@ -77,7 +77,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a replica made anew in a group that sleeps asks to be heard, though no connection was lost'(
+  'a replica that lost its disk rejoins a hibernating group, even if no peer noticed the restart'(
     context,
   ) {
     for (const asked of ['a', 'b']) {
@@ -93,7 +93,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'quorums smaller than a majority take no member out by itself that has lost its disk'(context) {
+  'with commitSlack, a leader and a voter that lost its disk cannot commit a write'(context) {
     const all = { voters: ['a', 'b', 'c', 'd'] }
     const commitQuorum = (voters: number): number => Math.max(1, Math.floor(voters / 2))
     const group = groupOf(context, abc, { commitSlack: 1, checkQuorum: false }, { commitQuorum })
@@ -113,7 +113,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('open')
   },
 
-  'a change to the present members that no quorum confirms comes to an end'(context) {
+  'a membership change that changes nothing fails with NO_QUORUM if no quorum responds'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -129,7 +129,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(call)).toBe('NO_QUORUM')
   },
 
-  'a founder that comes back with nothing is told who the members are, and can lead'(context) {
+  'an initial voter that lost its disk learns the membership again'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -144,7 +144,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, 'c', 'y')
   },
 
-  'a founder with nothing is told who the members are, however much is written meanwhile'(context) {
+  'an initial voter that lost its disk learns the membership during writes'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -157,7 +157,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').running.status().membership.voters).toEqual(['a', 'b', 'c'])
   },
 
-  'a founder with nothing is told who the members are, however much is read meanwhile'(context) {
+  'an initial voter that lost its disk learns the membership during reads'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -174,7 +174,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').running.status().membership.voters).toEqual(['a', 'b', 'c'])
   },
 
-  'a founder with nothing is told who the members are by a leader whose log no longer says so'(
+  'an initial voter that lost its disk learns the membership from a new leader with a compacted log'(
     context,
   ) {
     const group = groupOf(context, five)
@@ -191,7 +191,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').running.status().membership.voters).toEqual(five.voters)
   },
 
-  'a founder with nothing has the members before it counts, though it needed no snapshot that names them'(
+  'an initial voter that lost its disk learns the membership if entries arrive before the offered snapshot'(
     context,
   ) {
     const group = groupOf(context, abc)
@@ -216,7 +216,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(handed).state).toBe('done')
   },
 
-  'the only voter of a zone that commits need is readmitted, also by a new leader'(context) {
+  'the only voter of a required zone is readmitted after it loses its disk'(context) {
     for (const restarts of [false, true]) {
       const group = groupOf(context, abc, twoZones)
       elect(group, 'a')
@@ -234,7 +234,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a voter that lost its disk counts for its zone, but for no majority'(context) {
+  'a voter that lost its disk counts towards commitZones, but not towards a majority'(context) {
     const group = groupOf(context, abc, twoZones)
     elect(group, 'a')
     group.crash('b')
@@ -248,7 +248,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a leader with a stalled disk is replaced while the only voter of a zone waits for readmission'(
+  'a leader with a stalled disk is replaced while the only voter of a zone recovers from disk loss'(
     context,
   ) {
     const zones = { ...twoZones.zones, d: 'x', e: 'x' }
@@ -265,7 +265,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('b').appliedIndex).toBeGreaterThan(2)
   },
 
-  'a change of members is taken while an entry repeats them for a lost disk'(context) {
+  'a membership change is accepted while a voter that lost its disk is being readmitted'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -281,7 +281,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a member is removed only once another one that lost its disk counts again'(context) {
+  'the removal of a voter waits until another voter that lost its disk is readmitted'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -294,7 +294,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'y')
   },
 
-  'a member is not removed while the others are too few, and the group goes on'(context) {
+  'the removal of a voter waits while the remaining voters lack a quorum'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -310,7 +310,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'z')
   },
 
-  'a member is not removed while the others are too few, though the leader misses none yet'(
+  'the removal of a voter waits even if the leader has not noticed that another voter is down'(
     context,
   ) {
     for (const hibernateAfterMs of [0, 500]) {
@@ -333,7 +333,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'what a removed member acknowledged does not count for it when it comes back'(context) {
+  'a leader ignores acknowledgements that a re-added member sent before its removal'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     // c acknowledges two entries, and its answers take their time.
@@ -363,7 +363,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a vote from before a disk was lost elects no candidate that lacks what was committed since'(
+  'a vote cast before a disk was lost cannot elect a candidate that lacks committed entries'(
     context,
   ) {
     const group = groupOf(context, five, { preVote: false, checkQuorum: false })
@@ -403,7 +403,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'y')
   },
 
-  'a replica that was readmitted does not vote in the term in which it may have voted before'({
+  'a replica that lost its disk never votes in a term in which it may already have voted'({
     tracer,
   }) {
     const membership: Membership = membershipOf({ voters: ['a', 'b', 'c', 'd', 'e'] }, 2)
@@ -464,9 +464,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(next.sendAfterPersist[0]?.message).toMatchObject({ granted: true })
   },
 
-  'a replica that has nothing and was fed by a leader of before does not take it for committed'(
-    context,
-  ) {
+  'a replica that lost its disk does not commit entries from a deposed leader'(context) {
     const group = groupOf(context, five, { preVote: false, checkQuorum: false })
     elect(group, 'a')
     // a does not hear that b leads, and goes on with entries that no other replica will ever have.
@@ -489,7 +487,9 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('b').appliedIndex)
   },
 
-  'a replica that loses its disk twice is not readmitted as its incarnation in between'(context) {
+  'a replica that loses its disk again ignores the delayed readmission message for the first loss'(
+    context,
+  ) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -518,7 +518,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'c counts again')
   },
 
-  'a replica that loses its disk twice counts again, under the same leader'(context) {
+  'a replica that loses its disk twice is readmitted by the same leader'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -529,7 +529,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'y')
   },
 
-  'what was acknowledged before it was readmitted commits as soon as that counts'(context) {
+  "a wiped voter's acknowledgement starts to count once the leader readmits that voter"(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -542,7 +542,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a member that is removed, wiped and added again, over and over, serves each time'(context) {
+  'a member can be removed, wiped and added again repeatedly'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     for (let round = 0; round < 4; round++) {
@@ -560,7 +560,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'freshness of a follower that has started again is never proved by what it sent before'(context) {
+  'a restarted follower serves reads with maxStalenessMs locally again'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')

@@ -1,5 +1,5 @@
-// Hibernating groups: a replica that cannot campaign finds its leader anyway, and thousands of groups that start,
-// sleep or lose their leader at the same moment do not act at the same moment.
+// Hibernating groups, which send no heartbeats while idle: finding the leader, replacing it, and spreading the
+// elections of many groups over time.
 import type { MembershipTarget, NodeId } from '@quorate/core'
 import { expect } from 'vitest'
 import type { RaftOptions } from '../../src/index.ts'
@@ -120,20 +120,19 @@ class Many {
 }
 
 export const sleeping: Readonly<Record<string, Scenario>> = {
-  'a learner that starts again in a group that sleeps finds its leader': (context) =>
+  'a learner that restarts in a hibernating group finds its leader': (context) =>
     restarted(context, { voters: ['a', 'b', 'c'], learners: ['l'] }, 'l'),
 
-  'so does a witness': (context) =>
+  'a witness that restarts in a hibernating group finds its leader': (context) =>
     restarted(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] }, 'w'),
 
-  'so does a voter that never campaigns': (context) =>
+  'a voter of priority 0 that restarts in a hibernating group finds its leader': (context) =>
     restarted(context, abc, 'b', { b: { priority: 0 } }),
 
-  'so does a voter that campaigns': (context) => restarted(context, abc, 'c'),
+  'a voter that restarts in a hibernating group finds its leader': (context) =>
+    restarted(context, abc, 'c'),
 
-  'a learner that starts again when the leader of a sleeping group has died has one elected'(
-    context,
-  ) {
+  'a restarted learner triggers an election if the leader crashed during hibernation'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c'], learners: ['l'] }, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -149,7 +148,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(read).state).toBe('done')
   },
 
-  'a write at a follower has a leader elected where that of a sleeping group has died'(context) {
+  'a write at a follower triggers an election if the leader crashed during hibernation'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -169,34 +168,34 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'y')
   },
 
-  'a follower whose read waits stays awake, and has a lost leader replaced': (context) =>
+  'a follower with a pending read does not hibernate, so a crashed leader is replaced': (context) =>
     readBeforeSleep(context, abc, 'b'),
 
-  'so does a learner whose read waits': (context) =>
+  'a learner with a pending read does not hibernate, so a crashed leader is replaced': (context) =>
     readBeforeSleep(context, { ...abc, learners: ['l'] }, 'l'),
 
-  'a read at a learner has the lost leader of a sleeping group replaced'(context) {
+  'a read at a learner triggers an election if the leader crashed during hibernation'(context) {
     const group = orphaned(context, { ...abc, learners: ['l'] })
     const read = group.read('l')
     live(group, 8_000)
     expect(group.calls.get(read).state).toBe('done')
   },
 
-  'a write at a witness has the lost leader of a sleeping group replaced'(context) {
+  'a write at a witness triggers an election if the leader crashed during hibernation'(context) {
     const group = orphaned(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
     expect(group.rejection(group.propose('w', new Uint8Array(1)))).toBe('NOT_LEADER')
     live(group, 8_000)
     expect(group.replica('w').running.status().leader).toBe('b')
   },
 
-  'a refill of a voter has the lost leader of a sleeping group replaced'(context) {
+  'a state transfer triggers an election if the leader crashed during hibernation'(context) {
     const group = orphaned(context, abc)
     const refill = group.refill('c')
     live(group, 8_000)
     expect(group.calls.get(refill).state).toBe('done')
   },
 
-  'a refill whose long fetch fails in an idle group is asked for again'(context) {
+  'a state transfer in an idle group is retried after a long snapshot fetch fails'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -210,7 +209,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(asleep(group)).toBe(true)
   },
 
-  'a refill whose long fetch ends in an idle group deposes no leader'(context) {
+  'a slow state transfer in an idle group does not depose the leader'(context) {
     const group = groupOf(context, abc, { ...sleepy, preVote: false })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -222,7 +221,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(asleep(group)).toBe(true)
   },
 
-  'a leader that sleeps holds the others for there, whatever happens meanwhile'(context) {
+  'a hibernating leader reports its peers as active, even after a lost connection'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -234,7 +233,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(peers.map(({ active }) => active)).toEqual([true, true])
   },
 
-  'a leader whose group sleeps transfers leadership'(context) {
+  'a hibernating leader transfers leadership on request'(context) {
     for (const to of ['b', undefined]) {
       const group = groupOf(context, abc, sleepy)
       elect(group, 'a')
@@ -248,7 +247,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a removed replica that starts again lets the group sleep'(context) {
+  'a removed replica that restarts does not keep the group from hibernating'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     const removed = group.changeMembership('a', { voters: ['a', 'b'] })
@@ -260,7 +259,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(asleep(group)).toBe(true)
   },
 
-  'a removed replica in a later term deposes no leader'(context) {
+  'a removed replica with a higher term does not depose the leader'(context) {
     const group = groupOf(context, abc, { preVote: false })
     elect(group, 'a')
     group.partition(['a', 'b'], ['c'])
@@ -273,7 +272,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch: 1 })
   },
 
-  'a leader whose group sleeps transfers leadership to a voter that lives'(context) {
+  'a hibernating leader transfers leadership to a running voter, not to a crashed voter'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -287,7 +286,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('c')
   },
 
-  'a leader that was replaced while it slept confirms no members that it believes in'(context) {
+  'a leader that was deposed during hibernation does not confirm its outdated membership'(context) {
     const all = { voters: ['a', 'b', 'c', 'd'] }
     const group = groupOf(context, all, sleepy)
     elect(group, 'a')
@@ -314,7 +313,9 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(call)).toBe('OUTCOME_UNKNOWN')
   },
 
-  'a leader that was replaced while it slept wakes for a candidate that it does not know'(context) {
+  'a leader that was deposed during hibernation wakes for a vote request from an unknown member'(
+    context,
+  ) {
     const group = groupOf(context, abc, sleepy)
     for (const id of ['d', 'e']) group.join(id)
     elect(group, 'a')
@@ -333,7 +334,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     put(group, 'd', 'x')
   },
 
-  'a replica that joins and knows no member stays silent, and is found'(context) {
+  'a new replica does not wake a hibernating group before being added'(context) {
     const group = groupOf(context, abc, sleepy)
     group.join('d')
     elect(group, 'a')
@@ -348,7 +349,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(asleep(group)).toBe(true)
   },
 
-  'a leader whose every tick is late steps down once no peer answers'(context) {
+  'a leader whose timers always fire late steps down if no peer responds'(context) {
     for (const lateMs of [150, 450, 5_000]) {
       for (const everySecond of [false, true]) {
         const group = groupOf(context, abc)
@@ -367,7 +368,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a leader whose every tick is late and who is answered goes on'(context) {
+  'a leader whose timers always fire late keeps leading while its peers respond'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     const replica = group.replica('a')
@@ -379,7 +380,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(replica.running.status().role).toBe('leader')
   },
 
-  'many groups that start at once do not act at once'(context) {
+  '250 groups that start at the same time spread their elections over time'(context) {
     const many = new Many(context, 250, {})
     many.live(1_500)
     const leaders = many.groups.filter((group) => group.leader() !== undefined).length
@@ -397,7 +398,9 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(Math.max(...many.sent.slice(0, 10))).toBeLessThanOrEqual(many.groups.length)
   },
 
-  'many groups that sleep and lose their leader at once do not act at once'(context) {
+  '250 hibernating groups that lose their leaders together spread their elections over time'(
+    context,
+  ) {
     const many = new Many(context, 250, sleepy)
     for (const group of many.groups) elect(group, 'a')
     many.live(3_000)

@@ -1,5 +1,4 @@
-// Witnesses hold a log without commands. What that means for them, and for the group, when they come,
-// go, come back and are given another role.
+// Adding, removing and converting witnesses: voters that store the log without its commands.
 import type { CallId, Effects, NodeId } from '@quorate/core'
 import { decodeUtf8, encode, encodeUtf8, membershipCodec, membershipOf } from '@quorate/core'
 import type { FlightMessage } from '@quorate/sim'
@@ -73,7 +72,9 @@ function removeBlankWitness(context: ScenarioContext): Group {
 }
 
 export const witnesses: Readonly<Record<string, Scenario>> = {
-  'a former witness that falls back to its previous snapshot is restored again'(context) {
+  'a former witness fetches the state again if the snapshot that restored its state is damaged'(
+    context,
+  ) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -105,7 +106,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(again).state).toBe('done')
   },
 
-  'a witness that was removed and added again never leads, and no command is lost'(context) {
+  'a witness that is removed and added again does not become leader'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     live(group, 2_000)
@@ -132,7 +133,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('b').appliedIndex)
   },
 
-  'a founding witness that lost its disk has all commands once it is a full voter'(context) {
+  'a witness that lost its disk can be re-added as a full voter and then lead'(context) {
     const group = removeBlankWitness(context)
     change(group, { voters: ['a', 'b', 'c', 'w'] })
     const handed = group.transfer('a', 'w')
@@ -141,7 +142,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     put(group, 'w', 'z')
   },
 
-  'a founding witness that lost its disk answers no read before it knows that it was one'(context) {
+  'a former witness that lost its disk serves no read before installing a snapshot'(context) {
     const group = removeBlankWitness(context)
     group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['w'] })
     const liveWithoutEntries = (): void => {
@@ -169,7 +170,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a former witness that gets the log on an empty disk serves no read from it'(context) {
+  'a former witness with an empty disk serves reads from a snapshot, not from its log'(context) {
     const voters = ['a', 'b', 'c']
     const group = groupOf(context, { voters }, {}, { limits: { messageBytesMax: 1 } })
     elect(group, 'a')
@@ -212,9 +213,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(w.appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a replica that becomes a witness again while a read waits for its restore goes on applying'(
-    context,
-  ) {
+  'a learner keeps applying entries if it becomes a witness while a read is pending'(context) {
     const voters = ['a', 'b', 'c']
     const group = groupOf(context, { voters }, {}, { limits: { messageBytesMax: 1 } })
     elect(group, 'a')
@@ -272,7 +271,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(servedBy).toBe('snapshot')
   },
 
-  'a witness that did not catch up in time is added by the same call again'(context) {
+  'adding a witness can be retried after the first attempt timed out'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c'] })
     elect(group, 'a')
     const early = group.changeMembership('a', withWitness)
@@ -283,7 +282,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     change(group, withWitness)
   },
 
-  'a witness refuses reads, also once its log has forgotten when it became one'(context) {
+  'a witness refuses reads, even after log compaction and a restart'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -306,7 +305,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     refuses()
   },
 
-  'a former witness remembers what it lacks, also where its snapshot cut nothing off the log'(
+  "a former witness that still lacks the state machine's data refuses reads after a restart"(
     context,
   ) {
     const group = groupOf(context, withWitness)
@@ -323,7 +322,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(group.read('w'))).toBe('NOT_SUPPORTED')
   },
 
-  'a read that a replica sent before it knew to be a witness is refused'(context) {
+  'a replica refuses its pending read on learning that it has become a witness'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c'] })
     group.join('w')
     elect(group, 'a')
@@ -344,7 +343,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(read)).toBe('NOT_SUPPORTED')
   },
 
-  'a former witness that is made a full voter is restored first, and can lead then'(context) {
+  'a former witness installs a snapshot before it becomes a full voter'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -365,9 +364,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     put(group, 'w', 'z')
   },
 
-  'a former witness is restored from the snapshot that it fetched while the leader changed'(
-    context,
-  ) {
+  'a former witness finishes its snapshot fetch even if the leader changes'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -387,7 +384,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(read).state).toBe('done')
   },
 
-  'a former witness that is removed while it is restored asks for no snapshot any more'(context) {
+  'a former witness stops requesting a snapshot once it is removed from the group'(context) {
     const group = groupOf(context, withWitness, { hibernateAfterMs: 500 })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -401,7 +398,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.replica('w').running.wakeAt).toBe(Number.POSITIVE_INFINITY)
   },
 
-  'a former witness comes back as one'(context) {
+  'a removed witness can be added again as a witness'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -413,7 +410,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.replica('w').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a learner that is to be a witness misses no command before, and passes no read after'(context) {
+  'a learner that becomes a witness still applies the commands from before the change'(context) {
     const limits = { messageBytesMax: 1 }
     const members = { voters: ['a', 'b', 'c'], learners: ['w'] }
     const group = groupOf(context, members, {}, { limits })
@@ -457,7 +454,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a leader that removes itself leaves no witness with entries that its successor lacks'(context) {
+  'in a group with a witness, a leader that is removing itself drops new proposals'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
     elect(group, 'a')
     const removal = group.changeMembership('a', { voters: ['b', 'w'], witnesses: ['w'] })
@@ -472,7 +469,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(late)).toBe('PROPOSAL_DROPPED')
   },
 
-  'witnesses alone do not commit the removal of their leader'(context) {
+  'the removal of a leader is not committed by witnesses alone'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'v', 'w'], witnesses: ['v', 'w'] })
     elect(group, 'a')
     const removal = group.changeMembership('a', { voters: ['b', 'v', 'w'], witnesses: ['v', 'w'] })
@@ -483,7 +480,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     put(group, 'b', 'x')
   },
 
-  'a leader is not removed while only witnesses answer'(context) {
+  'the removal of a leader waits while only witnesses respond'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'v', 'w'], witnesses: ['v', 'w'] })
     elect(group, 'a')
     group.crash('b')
@@ -496,7 +493,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     put(group, 'b', 'y')
   },
 
-  'a witness gets no entry that a crash of its leader can lose'(context) {
+  'a leader writes an entry to its own disk before sending the entry to a witness'(context) {
     const group = groupOf(context, { voters: ['a', 'w'], witnesses: ['w'] })
     elect(group, 'a')
     group.propose('a', encodeUtf8('x'))
@@ -509,7 +506,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.replica('w').running.status().membership.voters).toEqual(['a'])
   },
 
-  'a leader whose stalled disk keeps entries from a witness is replaced'(context) {
+  'a leader is replaced if a disk stall prevents replication to a witness'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
     elect(group, 'a')
     group.propose('a', encodeUtf8('x'))
@@ -521,7 +518,7 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'a leader that is removed right after it was added campaigns after a restart'(context) {
+  'a group recovers if a newly promoted leader restarts during its own removal'(context) {
     const group = groupOf(context, { voters: ['a', 'w'], learners: ['b'], witnesses: ['w'] })
     elect(group, 'a')
     live(group, 500)
@@ -543,14 +540,16 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'x')
   },
 
-  'a voter that was a witness in an earlier version counts before it is restored'(context) {
+  'a witness promoted to full voter by an older release counts towards commits immediately'(
+    context,
+  ) {
     const group = upgraded(context, ['a', 'b', 'w'])
     group.crash('b')
     live(group, 5_000)
     put(group, 'a', 'x')
   },
 
-  'the state machine of a witness gets no command, also where its log has one'(context) {
+  'a witness never applies a command, even if its log contains commands'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -567,7 +566,9 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(applied.filter(({ kind }) => kind === 'command')).toEqual([])
   },
 
-  'a group of two goes on whose second voter was a witness in an earlier version'(context) {
+  'a group of two voters commits writes after an older release promoted its witness to full voter'(
+    context,
+  ) {
     const group = upgraded(context, ['a', 'w'])
     live(group, 5_000)
     expect(group.leader()).toBe('a')

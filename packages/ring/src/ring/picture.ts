@@ -59,6 +59,12 @@ export interface RingMark {
 // Okabe and Ito's palette, which people with any colour vision can tell apart.
 const PALETTE = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00', '#b3a400']
 
+// An SVG file cannot inherit the text colour of a page. It also needs its own background, because the page may not
+// follow the reader's colour scheme. `:root` does not match an inline SVG, which keeps the colours of its page.
+const FILE_STYLE =
+  '.quorate-ring:root{color:#1f2328;background:#fff}' +
+  '@media (prefers-color-scheme:dark){.quorate-ring:root{color:#e6edf3;background:#0d1117}}'
+
 /**
  * Draws a hash ring or a shard table as an SVG image.
  *
@@ -92,8 +98,9 @@ export function ringSvg(ring: HashRing | ShardTable, options: RingSvgOptions = {
   const title = options.title ?? `A ring owned by ${rows} ${rows === 1 ? 'member' : 'members'}`
   const color = colorOf(ring, options)
   const parts = [
-    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img" font-family="system-ui, sans-serif" font-size="12">`,
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" class="quorate-ring" role="img" font-family="system-ui, sans-serif" font-size="12">`,
     `<title>${escape(title)}</title>`,
+    `<style>${FILE_STYLE}</style>`,
     ...arcs.map((arc) => arcPath(arc, size, color(arc.owner))),
     ...(options.marks ?? []).map((mark) => markPath(mark, size)),
     centre(ring, size),

@@ -12,7 +12,7 @@ const STATES = Number(process.env['QUORATE_CRASH_STATES'] ?? 200_000)
 const SEED = Number(process.env['QUORATE_SEED'] ?? 1)
 
 it(
-  `recovers from ${STATES.toLocaleString('en')} crash states`,
+  `the storage keeps all acknowledged writes in each of ${STATES.toLocaleString('en')} simulated crashes`,
   { timeout: 1_200_000 },
   async () => {
     let [made, distinct, nested, refused] = [0, 0, 0, 0]

@@ -175,14 +175,20 @@ async function run(code: string, first: number, count: number, failed: string[])
   return calls >= first
 }
 
-describe('a call of the file system that fails', () => {
+describe('the storage loses no data', () => {
   const faults = ['EIO', 'ENOSPC', 'EMFILE', 'EACCES', 'ENOMEM'].flatMap((code) =>
-    [1, 3, 12].map((count) => ({ code, count })),
+    [1, 3, 12].map((count): [string, string, number] => [
+      count === 1
+        ? 'any single file system call fails'
+        : `any ${count} consecutive file system calls fail`,
+      code,
+      count,
+    ]),
   )
 
   it.each(faults)(
-    'loses nothing: $code, $count in a row',
-    async ({ code, count }) => {
+    'if %s with %s',
+    async (_, code, count) => {
       const errors = uncaught()
       const random = createRandom((SEED + crc32c(Buffer.from(`${code} ${count}`))) >>> 0)
       const wrong: string[] = []

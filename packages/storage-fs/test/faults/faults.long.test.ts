@@ -172,89 +172,84 @@ function failure(code: string): Error {
   return Object.assign(new Error(code), { code })
 }
 
-describe('a call that fails with EIO', () => {
-  it.each(KINDS)(
-    '%s: loses no acknowledged write, whichever call fails, once or permanently',
-    async (kind) => {
-      const calls = await callsOf(script, kind)
-      for (let k = 1; k <= calls; k++) {
-        for (const lasting of k % 3 === 0 ? [false, true] : [false]) {
-          const fs = crashFs()
-          let seen = 0
-          fs.hook = ({ name }) => {
-            if (name === kind && (++seen === k || (lasting && seen > k))) throw failure('EIO')
-            return undefined
-          }
-          const { acked, code } = await script(fs)
-          const where = `${kind} ${k}${lasting ? ' and later' : ''}`
-          expect([undefined, 'STORAGE_FAILED', 'STORAGE_CORRUPT'], `${where}`).toContain(code)
-          await expectKept(fs, acked, where)
+describe('after an I/O error (EIO),', () => {
+  it.each(KINDS)('no acknowledged write is lost, whichever %s call fails', async (kind) => {
+    const calls = await callsOf(script, kind)
+    for (let k = 1; k <= calls; k++) {
+      for (const lasting of k % 3 === 0 ? [false, true] : [false]) {
+        const fs = crashFs()
+        let seen = 0
+        fs.hook = ({ name }) => {
+          if (name === kind && (++seen === k || (lasting && seen > k))) throw failure('EIO')
+          return undefined
         }
+        const { acked, code } = await script(fs)
+        const where = `${kind} ${k}${lasting ? ' and later' : ''}`
+        expect([undefined, 'STORAGE_FAILED', 'STORAGE_CORRUPT'], `${where}`).toContain(code)
+        await expectKept(fs, acked, where)
       }
-    },
-  )
+    }
+  })
 })
 
-describe('a call that finds the disk full', () => {
+describe('on a full disk (ENOSPC),', () => {
   const opening = async (fs: CrashFs): Promise<void> => {
     const storage = storageOver(fs, createRandom(1))
     await storage.open(contextWith(new ManualClock(queueMicrotask)))
   }
 
-  it.each(KINDS)(
-    '%s: loses no acknowledged write, whichever call fails, once or five times',
-    async (kind) => {
-      const [calls, atOpen] = [await callsOf(script, kind), await callsOf(opening, kind)]
-      let refused = 0
-      for (let k = 1; k <= calls; k++) {
-        for (const times of [1, 5]) {
-          const fs = crashFs()
-          let seen = 0
-          fs.hook = ({ name }) => {
-            if (name === kind && ++seen >= k && seen < k + times) throw failure('ENOSPC')
-            return undefined
-          }
-          const outcome = await script(fs)
-          const where = `${kind} ${k}, ${times} times: ${JSON.stringify(outcome)}`
-          refused += outcome.refused
-          // A failed sync stops the storage, whatever its error. Other calls are retried.
-          const ends = k <= atOpen || ['datasync', 'sync', 'syncDir'].includes(kind)
-          if (!ends && kind !== 'read' && outcome.acked < ENTRIES) throw new Error(where)
-          if (kind === 'datasync' && k > atOpen && outcome.code !== 'STORAGE_FAILED')
-            throw new Error(where)
-          await expectKept(fs, outcome.acked, where)
+  it.each(KINDS)('no acknowledged write is lost, whichever %s call fails', async (kind) => {
+    const [calls, atOpen] = [await callsOf(script, kind), await callsOf(opening, kind)]
+    let refused = 0
+    for (let k = 1; k <= calls; k++) {
+      for (const times of [1, 5]) {
+        const fs = crashFs()
+        let seen = 0
+        fs.hook = ({ name }) => {
+          if (name === kind && ++seen >= k && seen < k + times) throw failure('ENOSPC')
+          return undefined
         }
+        const outcome = await script(fs)
+        const where = `${kind} ${k}, ${times} times: ${JSON.stringify(outcome)}`
+        refused += outcome.refused
+        // A failed sync stops the storage, whatever its error. Other calls are retried.
+        const ends = k <= atOpen || ['datasync', 'sync', 'syncDir'].includes(kind)
+        if (!ends && kind !== 'read' && outcome.acked < ENTRIES) throw new Error(where)
+        if (kind === 'datasync' && k > atOpen && outcome.code !== 'STORAGE_FAILED')
+          throw new Error(where)
+        await expectKept(fs, outcome.acked, where)
       }
-      expect(refused, 'writes that were refused').toBeGreaterThanOrEqual(kind === 'writev' ? 20 : 0)
-    },
-  )
+    }
+    expect(refused, 'writes that were refused').toBeGreaterThanOrEqual(kind === 'writev' ? 20 : 0)
+  })
 })
 
-describe('a write that comes back short', () => {
-  it.each(['EIO', 'ENOSPC', undefined] as const)(
-    'loses no acknowledged write if the next call gives %s',
-    async (then) => {
-      const calls = await callsOf(script, 'writev')
-      for (let k = 1; k <= calls; k++) {
-        for (const bytes of [5, 2000]) {
-          const fs = crashFs()
-          let seen = 0
-          fs.hook = ({ name }) => {
-            if (name !== 'writev' || ++seen < k) return undefined
-            if (seen === k) return bytes
-            if (seen === k + 1 && then !== undefined) throw failure(then)
-            return undefined
-          }
-          const { acked } = await script(fs)
-          if (then === undefined && acked < ENTRIES) throw new Error(`writev ${k}: ${acked}`)
-          await expectKept(fs, acked, `writev ${k}, ${bytes} bytes`)
+describe('a short write', () => {
+  it.each([
+    ['fails with EIO', 'EIO'],
+    ['fails with ENOSPC', 'ENOSPC'],
+    ['succeeds', undefined],
+  ] as const)('loses no acknowledged data if the next write call %s', async (_, then) => {
+    const calls = await callsOf(script, 'writev')
+    for (let k = 1; k <= calls; k++) {
+      for (const bytes of [5, 2000]) {
+        const fs = crashFs()
+        let seen = 0
+        fs.hook = ({ name }) => {
+          if (name !== 'writev' || ++seen < k) return undefined
+          if (seen === k) return bytes
+          if (seen === k + 1 && then !== undefined) throw failure(then)
+          return undefined
         }
+        const { acked } = await script(fs)
+        if (then === undefined && acked < ENTRIES) throw new Error(`writev ${k}: ${acked}`)
+        await expectKept(fs, acked, `writev ${k}, ${bytes} bytes`)
       }
-    },
-  )
+    }
+  })
 })
 
-it('leaves no file open where a segment cannot be sealed', async () => {
+it('a storage closes all its files even after a sync has failed during a segment switch', async () => {
   const fs = crashFs()
   const storage = await opened(fs)
   const log = storage.group('g', ALGORITHM)
@@ -270,43 +265,51 @@ it('leaves no file open where a segment cannot be sealed', async () => {
   expect(fs.openFiles).toBe(0)
 })
 
-describe('a process without a free file descriptor', () => {
-  it.each(['open', 'syncDir'] as const)('changes the segment later: %s', async (call) => {
-    const host = await storeWith(1)
-    failing(host.fs, call, 'EMFILE')
-    const written = host.append(2, 40).catch((error: unknown) => error)
-    await settled()
-    await host.clock.pass(3000)
-    expect(host.storage.awaitsResources).toBe(true)
-    host.fs.hook = undefined
-    await host.clock.pass(1000)
-    expect(await written).toBe(host)
-    expect(host.logged('warn', /descriptor/)).not.toEqual([])
-    const storage = await opened(host.crashed())
-    expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ lastIndex: 40 })
-    await Promise.all([storage.close(), host.storage.close()])
-  })
+describe('a storage that has run out of file descriptors', () => {
+  it.each(['open', 'syncDir'] as const)(
+    'delays the switch to a new segment until %s succeeds again',
+    async (call) => {
+      const host = await storeWith(1)
+      failing(host.fs, call, 'EMFILE')
+      const written = host.append(2, 40).catch((error: unknown) => error)
+      await settled()
+      await host.clock.pass(3000)
+      expect(host.storage.awaitsResources).toBe(true)
+      host.fs.hook = undefined
+      await host.clock.pass(1000)
+      expect(await written).toBe(host)
+      expect(host.logged('warn', /descriptor/)).not.toEqual([])
+      const storage = await opened(host.crashed())
+      expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ lastIndex: 40 })
+      await Promise.all([storage.close(), host.storage.close()])
+    },
+  )
 
   // The server of a FUSE file system reports its own lack in any call.
   it.each([
     ['writev', 'written'],
     ['rename', 'written'],
     ['datasync', 'STORAGE_FAILED'],
-  ] as const)('skips no step of a change of segments: %s', async (call, outcome) => {
-    const host = await storeWith(5)
-    failing(host.fs, call, 'EMFILE', /spare/)
-    const written = codeOf(host.write({ append: [{ ...entry(6), payload: new Uint8Array(8000) }] }))
-    await settled()
-    host.fs.hook = undefined
-    await host.clock.pass(1000)
-    expect(await written).toBe(outcome)
-    const storage = await opened(host.crashed())
-    const { lastIndex } = await storage.group('g', ALGORITHM).load()
-    expect(lastIndex).toBe(outcome === 'written' ? 6 : 5)
-    await Promise.all([storage.close(), host.storage.close()])
-  })
+  ] as const)(
+    'keeps the log intact if %s fails on the preallocated next segment',
+    async (call, outcome) => {
+      const host = await storeWith(5)
+      failing(host.fs, call, 'EMFILE', /spare/)
+      const written = codeOf(
+        host.write({ append: [{ ...entry(6), payload: new Uint8Array(8000) }] }),
+      )
+      await settled()
+      host.fs.hook = undefined
+      await host.clock.pass(1000)
+      expect(await written).toBe(outcome)
+      const storage = await opened(host.crashed())
+      const { lastIndex } = await storage.group('g', ALGORITHM).load()
+      expect(lastIndex).toBe(outcome === 'written' ? 6 : 5)
+      await Promise.all([storage.close(), host.storage.close()])
+    },
+  )
 
-  it('creates the segment later, after deleting the ballast for it', async () => {
+  it('creates the next segment on a full disk once descriptors are available again', async () => {
     const host = await storeWith(1, { ballastBytes: 32_768 })
     host.fs.freeBytes = 0
     host.fs.hook = ({ name }) => {
@@ -324,7 +327,7 @@ describe('a process without a free file descriptor', () => {
     await storage.close()
   })
 
-  it('records a snapshot that it has finished', async () => {
+  it('still records a finished snapshot in the log', async () => {
     const host = await storeWith(2)
     const snapshot = await snapshotAt(host.log, 2)
     failing(host.fs, 'readdir', 'EMFILE')
@@ -335,7 +338,7 @@ describe('a process without a free file descriptor', () => {
     await storage.close()
   })
 
-  it('removes old segments later', async () => {
+  it('removes old segments once descriptors are available again', async () => {
     const host = await storeWith(40)
     await host.write({ snapshot: await snapshotAt(host.log, 40), compactTo: 40 })
     failing(host.fs, 'syncDir', 'ENFILE')
@@ -347,15 +350,18 @@ describe('a process without a free file descriptor', () => {
     await host.storage.close()
   })
 
-  it.each(['open', 'syncDir'] as const)('can close its storage: %s', async (call) => {
-    const host = await storeWith(1)
-    failing(host.fs, call, 'EMFILE')
-    const written = host.append(2, 40).catch((error: unknown) => error)
-    await settled()
-    await host.storage.close()
-    expect(await written).toMatchObject({ code: 'STORAGE_FAILED' })
-    expect(host.fs.openFiles).toBe(0)
-    host.fs.hook = undefined
-    await (await opened(host.fs)).close()
-  })
+  it.each(['open', 'syncDir'] as const)(
+    'can be closed while a write is waiting to retry a failed %s call',
+    async (call) => {
+      const host = await storeWith(1)
+      failing(host.fs, call, 'EMFILE')
+      const written = host.append(2, 40).catch((error: unknown) => error)
+      await settled()
+      await host.storage.close()
+      expect(await written).toMatchObject({ code: 'STORAGE_FAILED' })
+      expect(host.fs.openFiles).toBe(0)
+      host.fs.hook = undefined
+      await (await opened(host.fs)).close()
+    },
+  )
 })

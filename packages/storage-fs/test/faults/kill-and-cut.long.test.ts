@@ -81,7 +81,7 @@ async function expectAfter(state: CrashFs, before: Life, where: string): Promise
   if (!isThere) throw new Error(`${where}: ${JSON.stringify({ before, after })}`)
 }
 
-it('loses no acknowledged write to a kill at any call, followed by a power failure', async () => {
+it('no acknowledged write is lost if a power failure follows a kill at any file system call', async () => {
   let calls = 0
   const counted = crashFs()
   counted.hook = () => void calls++
@@ -109,7 +109,7 @@ it('loses no acknowledged write to a kill at any call, followed by a power failu
   expect(lived).toBe(2 * calls)
 })
 
-it('keeps the last durable slot of meta after a failed sync of the next one', async () => {
+it('the meta file keeps its last durable slot intact if a power failure follows a failed sync', async () => {
   const slotIn = (disk: CrashFs): number => slotsOf(disk, '/data')[0]?.seq ?? -1
   const fs = crashFs()
   await live(fs, 5, true)
@@ -132,7 +132,7 @@ it('keeps the last durable slot of meta after a failed sync of the next one', as
   expect(Math.min(...torn.map(slotIn))).toBeGreaterThanOrEqual(durable)
 })
 
-it('overwrites the frame of a clean close, which may not be durable', async () => {
+it('a write survives a power failure even if the final sync before the last restart failed', async () => {
   const random = createRandom(4)
   for (let round = 0; round < 150; round++) {
     const fs = crashFs()

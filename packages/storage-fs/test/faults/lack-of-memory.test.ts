@@ -24,7 +24,7 @@ describe.each([
   ['memory', 'ENOMEM'],
   ['permission', 'EACCES'],
 ])('a lack of %s', (_, code) => {
-  it('fails a read, which can be repeated', async () => {
+  it('fails a read only temporarily', async () => {
     const { fs, log, storage } = await storeWith(3)
     failing(fs, 'read', code)
     await expect(log.read(ALL)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
@@ -33,7 +33,7 @@ describe.each([
     await storage.close()
   })
 
-  it('fails a load, and the group can be opened again', async () => {
+  it('fails the load of a group only temporarily', async () => {
     const { fs, log, storage } = await storeWith(3, { onDamage: 'repair' })
     await log.close()
     failing(fs, 'read', code)
@@ -45,7 +45,7 @@ describe.each([
     await storage.close()
   })
 
-  it('delays a collection, and the fallback keeps its entries', async () => {
+  it('during garbage collection loses no entry that the fallback snapshot needs', async () => {
     const one = await storeWith(3)
     const { fs, log, storage } = one
     await one.write({ snapshot: await snapshotAt(log, 1), compactTo: 1 })
@@ -63,9 +63,12 @@ describe.each([
     await again.storage.close()
   })
 
-  it.each([0, 3])(
-    'only delays the collection below the low-water mark, with %d segments free',
-    async (segments) => {
+  it.each([
+    ['no new segment fits', 0],
+    ['three more segments fit', 3],
+  ])(
+    'delays garbage collection on a nearly full disk only temporarily, when %s',
+    async (_fits, segments) => {
       const before = await store()
       await before.storage.group('quiet', ALGORITHM).write({ seq: 1, append: [entry(1)] })
       await before.append(1, 120)
@@ -88,7 +91,7 @@ describe.each([
     },
   )
 
-  it('leaves an entry sound that the scrubber examines after damage to another', async () => {
+  it('does not make the scrubber report an intact entry as damaged', async () => {
     const one = new Store({ scrubBytesPerSecond: 65_536 })
     const open = one.fs.open.bind(one.fs)
     failingAt(one.fs, 4096 + 3.5 * FRAME_BYTES, code)
@@ -105,7 +108,7 @@ describe.each([
 describe.each([
   ['ENOMEM', failure('ENOMEM')],
   ['a failed allocation', new RangeError('Array buffer allocation failed')],
-])('no snapshot is given up for %s', (_, error) => {
+])('a snapshot that cannot be read because of %s', (_, error) => {
   /** A store with two snapshots, and no memory to read the newer one. */
   async function starved(isRecorded: boolean) {
     const one = await storeWith(4)
@@ -120,7 +123,7 @@ describe.each([
     return { fs, snapshot }
   }
 
-  it('by a start', async () => {
+  it('is not discarded at startup', async () => {
     const { fs, snapshot } = await starved(true)
     await expect(store({}, fs).then(() => 'opened')).rejects.toThrow(error.message)
     fs.hook = undefined
@@ -129,7 +132,10 @@ describe.each([
     await storage.close()
   })
 
-  it.each([true, false])('by a salvage, with its record: %s', async (isRecorded) => {
+  it.each([
+    ['intact', true],
+    ['damaged', false],
+  ])('is not discarded by a salvage if its record in the log is %s', async (_state, isRecorded) => {
     const { fs } = await starved(isRecorded)
     expect(() => salvageStoreOn(fs, '/data', { dryRun: false })).toThrow(error)
     fs.hook = undefined
@@ -137,7 +143,7 @@ describe.each([
   })
 })
 
-describe('a buffer that cannot be allocated', () => {
+describe('a failed buffer allocation', () => {
   const LARGE = 300_000
   afterEach(() => vi.unstubAllGlobals())
 
@@ -158,8 +164,8 @@ describe('a buffer that cannot be allocated', () => {
 
   it.each([
     ['a large frame', LARGE],
-    ['any file', 1],
-  ])('only delays the scrubber: for %s', async (_, bytesMin) => {
+    ['a read of any size', 1],
+  ])('for %s delays the scrubber but does not stop it', async (_, bytesMin) => {
     const one = await store({ scrubBytesPerSecond: 262_144 })
     await one.write({ append: [entry(1, LARGE)] })
     await one.append(2, 20)
@@ -175,7 +181,7 @@ describe('a buffer that cannot be allocated', () => {
     expect(one.fs.openFiles).toBe(0)
   })
 
-  it('does not affect the scrubber after its first round, because it reuses its buffer', async () => {
+  it('cannot affect the scrubber after the first pass, because the scrubber reuses its buffer', async () => {
     const one = await store({ scrubBytesPerSecond: 262_144 })
     await one.write({ append: [entry(1, LARGE)] })
     await one.append(2, 20)
@@ -190,7 +196,7 @@ describe('a buffer that cannot be allocated', () => {
     await one.storage.close()
   })
 
-  it('fails a read with a code, and delays the move of that entry', async () => {
+  it('fails the read of a large entry with STORAGE_FAILED', async () => {
     const one = await store()
     const { fs, log, storage } = one
     await one.write({ append: [entry(1, LARGE)] })
@@ -205,7 +211,7 @@ describe('a buffer that cannot be allocated', () => {
     await storage.close()
   })
 
-  it('fails the read of a snapshot with a code', async () => {
+  it('fails the read of a snapshot with STORAGE_FAILED', async () => {
     const { log, storage } = await storeWith(1)
     const { id } = await snapshotAt(log, 1, LARGE)
     const chunks = log.readSnapshot(id)[Symbol.asyncIterator]()
@@ -214,13 +220,13 @@ describe('a buffer that cannot be allocated', () => {
     await storage.close()
   })
 
-  it('fails a start with a code', async () => {
+  it('fails the start of the storage with STORAGE_FAILED', async () => {
     const fs = await (await storeWith(1)).closed()
     withoutBuffers('Uint8Array', (bytes) => bytes === SEGMENT)
     await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
   })
 
-  it('leaves no file of a snapshot open that cannot begin', async () => {
+  it('during the creation of a snapshot leaves no file open', async () => {
     const { fs, log, storage } = await storeWith(1)
     withoutBuffers('Uint8Array', (bytes) => bytes === CHUNK_BYTES)
     await expect(snapshotAt(log, 1)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })

@@ -241,17 +241,20 @@ class Life {
   }
 }
 
-it.each(SEEDS)('keeps what was acknowledged (LIVES_SEED=%s)', async (seed) => {
-  const random = createRandom(seed)
-  let fs = crashFs()
-  let before: Life | undefined
-  for (let lives = 0; lives < 8; lives++) {
-    const life = new Life(fs, random)
-    await life.open()
-    for (const [id, { states }] of life.groups)
-      expect(before?.groups.get(id)?.states ?? [EMPTY]).toContainEqual(states[0])
-    for (let steps = random.below(60); steps > 0; steps--) await life.step()
-    fs = await life.end()
-    before = life
-  }
-})
+it.each(SEEDS)(
+  'the storage keeps acknowledged writes through random calls, closes and power failures (LIVES_SEED=%s)',
+  async (seed) => {
+    const random = createRandom(seed)
+    let fs = crashFs()
+    let before: Life | undefined
+    for (let lives = 0; lives < 8; lives++) {
+      const life = new Life(fs, random)
+      await life.open()
+      for (const [id, { states }] of life.groups)
+        expect(before?.groups.get(id)?.states ?? [EMPTY]).toContainEqual(states[0])
+      for (let steps = random.below(60); steps > 0; steps--) await life.step()
+      fs = await life.end()
+      before = life
+    }
+  },
+)

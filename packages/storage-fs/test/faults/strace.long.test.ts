@@ -108,7 +108,7 @@ function underStrace(
 
 describe.skipIf(!hasStrace)('a process under strace', () => {
   it.each(['fdatasync', 'fsync', 'pwrite64', 'rename', 'unlink'])(
-    'loses nothing acknowledged when it is killed at any %s',
+    'loses no acknowledged write when it is killed at any %s call',
     async (call) => {
       let when = 1
       let kills = 0
@@ -141,7 +141,7 @@ describe.skipIf(!hasStrace)('a process under strace', () => {
     expect(refusals, 'writes that were refused').toBeGreaterThan(0)
   })
 
-  it('goes on at a full quota, for which Node may have no code', async () => {
+  it('reports a full quota (EDQUOT) like a full disk, and continues', async () => {
     const directory = join(root, 'quota')
     const { lines, status } = underStrace('pwrite64:error=EDQUOT:when=18', directory)
     expect([lines.includes('full'), lines.at(-1), status]).toEqual([true, 'closed', 0])
@@ -233,7 +233,7 @@ async function isAllThereAfterCut(
 }
 
 describe.skipIf(!hasLoop)('a power cut', () => {
-  it('loses nothing acknowledged, at whichever moment', async () => {
+  it('at any moment loses no acknowledged write', async () => {
     const seed = Number(process.env['QUORATE_SEED'] ?? 5)
     const random = createRandom(seed)
     for (let cut = 0; cut < CUTS; cut++) {
@@ -244,9 +244,13 @@ describe.skipIf(!hasLoop)('a power cut', () => {
   })
 
   // A control: these simulated power cuts do lose data that was not synced.
-  it.skipIf(!hasStrace)('is noticed where a sync does nothing', { tags: 'soak' }, async () => {
-    const lying = ['strace', '-f', '-qq', '-o', '/dev/null']
-    const inject = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:retval=0']
-    expect(await isAllThereAfterCut('lying', 40, [...lying, ...inject])).toBe(false)
-  })
+  it.skipIf(!hasStrace)(
+    'loses acknowledged writes if syncs are disabled (negative control)',
+    { tags: 'soak' },
+    async () => {
+      const lying = ['strace', '-f', '-qq', '-o', '/dev/null']
+      const inject = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:retval=0']
+      expect(await isAllThereAfterCut('lying', 40, [...lying, ...inject])).toBe(false)
+    },
+  )
 })

@@ -1,5 +1,5 @@
-// The bytes on disk, pinned: what an earlier version wrote is read exactly, and this version writes
-// the same. A change of the format turns this red; it then needs a new version number and new files
+// Golden files for the on-disk format: files of earlier versions are read exactly, and this version writes the
+// same bytes. A change of the format fails these tests; it then needs a new version number and new files
 // beside the old ones. QUORATE_REWRITE=1 writes the files of the current version.
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -162,12 +162,12 @@ if (process.env['QUORATE_REWRITE'] === '1') {
 const golden = (version: string, name: string): string =>
   readFileSync(join(GOLDEN, version, name), 'utf8')
 
-describe.each(readdirSync(GOLDEN))('the stored files of %s', (version) => {
-  it('are read record by record', () => {
+describe.each(readdirSync(GOLDEN))('the golden files of %s', (version) => {
+  it('decode to the expected list of records', () => {
     expect(describeStore(stored(version))).toBe(golden(version, 'records.txt'))
   })
 
-  it('open with all written data that is not damaged', async () => {
+  it('open and return all undamaged data', async () => {
     const storage = storageOver(stored(version), createRandom(1), { onDamage: 'repair' })
     await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const alpha = await storage.group('alpha', ALGORITHM).load()
@@ -187,7 +187,7 @@ describe.each(readdirSync(GOLDEN))('the stored files of %s', (version) => {
     await storage.close()
   })
 
-  it('are rewritten by a salvage, which marks the lost entries', () => {
+  it('are salvaged into the expected list of records', () => {
     const fs = stored(version)
     salvageStoreOn(fs, DIRECTORY, { dryRun: false })
     expect(describeStore(fs)).toBe(golden(version, 'salvaged.txt'))
@@ -195,8 +195,8 @@ describe.each(readdirSync(GOLDEN))('the stored files of %s', (version) => {
   })
 })
 
-describe('this version', () => {
-  it('writes the same bytes', async () => {
+describe('the current format version', () => {
+  it('is written byte for byte as in the golden files', async () => {
     const made = filesIn(await makeStore(), DIRECTORY)
     const names = readdirSync(join(GOLDEN, CURRENT)).filter((name) => name.endsWith('.hex'))
     expect(made.map(([name]) => `${name.replace('/', '+')}.hex`)).toEqual(names.sort())
@@ -204,7 +204,7 @@ describe('this version', () => {
       expect(toText(bytes), `${name}`).toBe(golden(CURRENT, `${name.replace('/', '+')}.hex`))
   })
 
-  it('has a record of every type in its files', () => {
+  it('has golden files that contain a record of every type', () => {
     const types = [
       'state',
       'drop',

@@ -80,11 +80,14 @@ async function contentOf(): Promise<readonly string[]> {
   return lines
 }
 
-describe.each(readdirSync(RELEASED).map((name) => name.replace('.json.br', '')))('%s', (name) => {
-  it('opens completely, and again after that', async () => {
-    unpack(name)
-    expect((await verifyStore(directory)).findings).toEqual([])
-    expect(await contentOf()).toEqual(CONTENT[name])
-    expect(await contentOf()).toEqual(CONTENT[name])
-  })
-})
+describe.each(readdirSync(RELEASED).map((name) => name.replace('.json.br', '')))(
+  'the data directory "%s" from an earlier release',
+  (name) => {
+    it('opens with the content that the release wrote', async () => {
+      unpack(name)
+      expect((await verifyStore(directory)).findings).toEqual([])
+      expect(await contentOf()).toEqual(CONTENT[name])
+      expect(await contentOf()).toEqual(CONTENT[name])
+    })
+  },
+)

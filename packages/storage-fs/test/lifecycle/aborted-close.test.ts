@@ -25,48 +25,51 @@ function finishing(pipe: LogPipe): LogPipe {
 it.each([
   ['drops', (pipe: LogPipe): LogPipe => pipe],
   ['finishes', finishing],
-])('closes each file once, at whichever step, if the pipe %s its jobs', async (_, adapt) => {
-  for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
-    const fs = crashFs()
-    const open = fs.open.bind(fs)
-    const closes: { path: string; count: number }[] = []
-    fs.open = (path, flags) => {
-      const file = open(path, flags)
-      const close = file.close.bind(file)
-      const counted = { path, count: 0 }
-      closes.push(counted)
-      file.close = () => {
-        counted.count++
-        close()
+])(
+  'an aborted close closes each file exactly once if the I/O thread %s its pending jobs',
+  async (_, adapt) => {
+    for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
+      const fs = crashFs()
+      const open = fs.open.bind(fs)
+      const closes: { path: string; count: number }[] = []
+      fs.open = (path, flags) => {
+        const file = open(path, flags)
+        const close = file.close.bind(file)
+        const counted = { path, count: 0 }
+        closes.push(counted)
+        file.close = () => {
+          counted.count++
+          close()
+        }
+        return file
       }
-      return file
-    }
-    const one = new Store({}, fs)
-    one.adapt = adapt
-    await one.open()
-    const steps: (() => void)[] = []
-    one.pace = () => new Promise((resolve) => void steps.push(resolve))
-    const written = Promise.allSettled(
-      [1, 2, 3].map((index) => one.write({ append: [entry(index, 9000)] })),
-    )
-    // The latest step first: the spare segment is then still being built when it is needed.
-    const step = async (): Promise<void> => {
-      steps.pop()?.()
+      const one = new Store({}, fs)
+      one.adapt = adapt
+      await one.open()
+      const steps: (() => void)[] = []
+      one.pace = () => new Promise((resolve) => void steps.push(resolve))
+      const written = Promise.allSettled(
+        [1, 2, 3].map((index) => one.write({ append: [entry(index, 9000)] })),
+      )
+      // The latest step first: the spare segment is then still being built when it is needed.
+      const step = async (): Promise<void> => {
+        steps.pop()?.()
+        await settled()
+      }
+      for (let done = 0; done < abortsAt; done++) await step()
+      const closed = one.storage.close({ signal: AbortSignal.abort() })
       await settled()
+      while (steps.length > 0) await step()
+      await Promise.all([closed, written])
+      expect(
+        closes.filter(({ count }) => count !== 1),
+        `step ${abortsAt}`,
+      ).toEqual([])
     }
-    for (let done = 0; done < abortsAt; done++) await step()
-    const closed = one.storage.close({ signal: AbortSignal.abort() })
-    await settled()
-    while (steps.length > 0) await step()
-    await Promise.all([closed, written])
-    expect(
-      closes.filter(({ count }) => count !== 1),
-      `step ${abortsAt}`,
-    ).toEqual([])
-  }
-})
+  },
+)
 
-it('leaves the directory to the next storage, at whichever step', async () => {
+it('an aborted close never touches the directory after the next storage has opened it', async () => {
   for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
     const one = await store()
     const steps: (() => void)[] = []
@@ -93,7 +96,7 @@ it('leaves the directory to the next storage, at whichever step', async () => {
   }
 })
 
-it('does not apply a rejected write that is larger than the ring, once the disk has taken it', async () => {
+it('an aborted close rejects a pending write that is larger than the ring buffer', async () => {
   const one = new Store({ ringBytes: 4096 })
   one.adapt = finishing
   await one.open()
@@ -107,7 +110,7 @@ it('does not apply a rejected write that is larger than the ring, once the disk 
   expect((await (await store({}, one.crashed())).log.load()).lastIndex).toBe(1)
 })
 
-it('answers a synced vote if a metrics callback aborts the close', async () => {
+it('pending writes are rejected if a metrics callback aborts the close', async () => {
   const one = new Store()
   const controller = new AbortController()
   const { logger, metrics } = one.watch

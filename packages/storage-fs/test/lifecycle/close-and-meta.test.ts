@@ -8,7 +8,7 @@ import { store } from '../support/stores.ts'
 beforeEach(forbidAssertions)
 
 it.each([0, 1, 2, 3, 4, 5])(
-  'keeps a valid slot of meta on a full disk, if closed at step %i of a write of meta',
+  'on a full disk, the hard state survives if the storage closes at step %i of a meta file write',
   async (closesAt) => {
     const one = await store({ ballastBytes: 16_384, markerIdleMs: 50 })
     const hardState = new Uint8Array(500).fill(1)

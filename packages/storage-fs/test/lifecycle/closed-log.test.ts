@@ -1,4 +1,4 @@
-// The close of a log resolves after the calls that began before it, and waits for nothing that may never end.
+// Closing a log waits for the calls that began earlier, but never for a call that may not end.
 import { beforeEach, expect, it } from 'vitest'
 import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, MEMBERSHIP, entry, failure, settled, snapshotAt } from '../support/samples.ts'
@@ -9,19 +9,22 @@ beforeEach(forbidAssertions)
 const POSITION = { index: 3, epoch: 1, membership: MEMBERSHIP }
 
 it.each([
-  [undefined, ['written', 'closed']],
-  ['EIO', ['STORAGE_FAILED', 'closed']],
-  ['ENOSPC', ['closed']],
-])('closes after a vote whose copy in meta meets %s', async (code, expected) => {
-  const one = await storeWith(1)
-  if (code !== undefined) failing(one.fs, 'writev', code, /\/meta$/)
-  const order: string[] = []
-  void codeOf(one.write({ hardState: Uint8Array.of(1) })).then((outcome) => order.push(outcome))
-  await one.log.close()
-  expect([...order, 'closed']).toEqual(expected)
-})
+  ['if the copy succeeds', undefined, ['written', 'closed']],
+  ['even if the copy fails with EIO', 'EIO', ['STORAGE_FAILED', 'closed']],
+  ['even if the disk is full', 'ENOSPC', ['closed']],
+])(
+  'closing a log completes while a vote is being copied to the meta file, %s',
+  async (_, code, expected) => {
+    const one = await storeWith(1)
+    if (code !== undefined) failing(one.fs, 'writev', code, /\/meta$/)
+    const order: string[] = []
+    void codeOf(one.write({ hardState: Uint8Array.of(1) })).then((outcome) => order.push(outcome))
+    await one.log.close()
+    expect([...order, 'closed']).toEqual(expected)
+  },
+)
 
-it('closes without waiting for the copy in meta of a vote of another group', async () => {
+it('closing a group’s log does not wait for another group’s pending vote', async () => {
   const one = await storeWith(1)
   let resume = (): void => {}
   one.fs.hook = ({ name, path }) => {
@@ -36,7 +39,7 @@ it('closes without waiting for the copy in meta of a vote of another group', asy
   expect(await vote).toBe('written')
 })
 
-it('keeps the file of a snapshot that is finished again during the close', async () => {
+it('a snapshot file survives if the log closes while the snapshot is being rewritten', async () => {
   const one = await storeWith(3)
   await one.write({ snapshot: await snapshotAt(one.log, 3), compactTo: 3 })
   const resume = one.stall()
@@ -53,7 +56,7 @@ it('keeps the file of a snapshot that is finished again during the close', async
 })
 
 it.each(['begin', 'write', 'finish', 'close'] as const)(
-  'closes after the %s of a snapshot that finds the disk full',
+  'closing a log on a full disk waits for a snapshot writer’s pending %s call',
   async (call) => {
     const one = await storeWith(3, { ballastBytes: 16_384 })
     const begin = () => one.log.snapshotWriter({ ...POSITION, id: 'sent' })
@@ -74,7 +77,7 @@ it.each(['begin', 'write', 'finish', 'close'] as const)(
   },
 )
 
-it('closes although a writer and a reader of snapshots are abandoned', async () => {
+it('a log closes even if a snapshot writer and a snapshot reader were abandoned', async () => {
   const one = await storeWith(3)
   const snapshot = await snapshotAt(one.log, 3)
   await one.write({ snapshot })
@@ -103,9 +106,12 @@ async function closedWithPartOfBatch(ringBytes: number) {
   return { one, outcome }
 }
 
-it.each([4096, 65_536])(
-  'refuses a batch only once it cannot return after a crash, with a ring of %i bytes',
-  async (ringBytes) => {
+it.each([
+  ['exceeds', 4096],
+  ['fits in', 65_536],
+])(
+  'a partly written batch that %s the ring buffer is not rejected while crash recovery could still restore it',
+  async (_, ringBytes) => {
     const { one, outcome } = await closedWithPartOfBatch(ringBytes)
     const lastAfterCrash = async (): Promise<number> =>
       (await (await store({}, one.fs.afterCrash(one.fs.effects))).log.load()).lastIndex

@@ -41,7 +41,7 @@ afterEach(() => {
   for (const made of directories.splice(0)) rmSync(made, { recursive: true, force: true })
 })
 
-describe('a special file in place of a file of the store', () => {
+describe('the data directory', () => {
   const names = ['log/0000000001.seg', 'meta']
 
   async function madeStore(): Promise<string> {
@@ -53,25 +53,28 @@ describe('a special file in place of a file of the store', () => {
     return path
   }
 
-  it.each(names)('is refused without blocking: %s', async (name) => {
-    for (const put of ['a link', 'a pipe', 'a directory']) {
-      const path = await madeStore()
-      const file = join(path, name)
-      renameSync(file, join(path, 'elsewhere'))
-      if (put === 'a link') symlinkSync(join(path, 'elsewhere'), file)
-      else if (put === 'a directory') mkdirSync(file)
-      else execFileSync('mkfifo', [file])
-      const code = await fsStorage(path)
-        .open(context)
-        .then(
-          () => 'opened',
-          (error: unknown) => (error as { code?: string }).code,
-        )
-      expect([put, code]).toEqual([put, 'STORAGE_FAILED'])
-    }
-  })
+  it.each(names)(
+    'is refused without blocking if "%s" is a symlink, pipe or directory',
+    async (name) => {
+      for (const put of ['a link', 'a pipe', 'a directory']) {
+        const path = await madeStore()
+        const file = join(path, name)
+        renameSync(file, join(path, 'elsewhere'))
+        if (put === 'a link') symlinkSync(join(path, 'elsewhere'), file)
+        else if (put === 'a directory') mkdirSync(file)
+        else execFileSync('mkfifo', [file])
+        const code = await fsStorage(path)
+          .open(context)
+          .then(
+            () => 'opened',
+            (error: unknown) => (error as { code?: string }).code,
+          )
+        expect([put, code]).toEqual([put, 'STORAGE_FAILED'])
+      }
+    },
+  )
 
-  it('creates files that only their owner can access', async () => {
+  it('contains only files that no other user can access', async () => {
     const path = await madeStore()
     const modes = readdirSync(path, { recursive: true }).map((name) => {
       const { mode } = statSync(join(path, String(name)))
@@ -82,7 +85,7 @@ describe('a special file in place of a file of the store', () => {
 })
 
 describe('fsStorage', () => {
-  it('keeps what was written over a close and over many segments', async () => {
+  it('keeps entries and the hard state across many segments and a restart', async () => {
     const path = directory()
     const first = fsStorage(path, { segmentBytes: 65_536 })
     await first.open(context)
@@ -111,7 +114,7 @@ describe('fsStorage', () => {
     await second.close()
   })
 
-  it('frees old segments repeatedly', async () => {
+  it('frees old segments repeatedly as the log is compacted', async () => {
     const path = directory()
     const options = { segmentBytes: 65_536, ballastBytes: 0 }
     const storage = fsStorage(path, options)
@@ -134,7 +137,7 @@ describe('fsStorage', () => {
     await again.close()
   })
 
-  it('lets one storage use a directory at a time', async () => {
+  it('lets only one storage use a directory at a time', async () => {
     const path = directory()
     const first = fsStorage(path)
     await first.open(context)

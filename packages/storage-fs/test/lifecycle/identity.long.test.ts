@@ -45,8 +45,8 @@ afterEach(async () => {
   for (const made of directories.splice(0)) rmSync(made, { recursive: true, force: true })
 })
 
-describe('the identity of a store', () => {
-  it('has a constant ID, and a start count that grows with every start', async () => {
+describe('a store', () => {
+  it('keeps its ID and increments its start count at every start', async () => {
     const path = directory()
     const starts = [await startOnce(path), await startOnce(path), await startOnce(path)]
     expect(starts.map(({ epoch }) => epoch)).toEqual([1, 2, 3])
@@ -55,14 +55,14 @@ describe('the identity of a store', () => {
     expect(starts.every((start) => start.store === store)).toBe(true)
   })
 
-  it('differs between directories', async () => {
+  it('has a different ID from a store in another directory', async () => {
     const a = await startOnce(directory())
     const b = await startOnce(directory())
     expect(b.store).not.toBe(a.store)
     expect(b.epoch).toBe(1)
   })
 
-  it('is counted durably before open resolves: a crash right after it does not repeat the count', async () => {
+  it('never repeats a start count after a crash', async () => {
     const path = directory()
     await startOnce(path)
     const running = await open(path)
@@ -75,7 +75,7 @@ describe('the identity of a store', () => {
     expect(after).toEqual({ store: running.identity().store, epoch: 3 })
   })
 
-  it('repeats a start count in an older copy of the directory', async () => {
+  it('has a lower start count if it is restored from an older copy of its directory', async () => {
     const path = directory()
     await startOnce(path)
     const copy = directory()
@@ -87,7 +87,7 @@ describe('the identity of a store', () => {
     expect(restored.epoch).toBeLessThan(current.epoch)
   })
 
-  it('is available only while the store is open', async () => {
+  it('reports its ID and start count only while it is open', async () => {
     const path = directory()
     const storage = await open(path)
     await storage.close()
@@ -95,8 +95,8 @@ describe('the identity of a store', () => {
   })
 })
 
-describe('the start count in meta', () => {
-  it('starts at 0 where a store was last written before starts were counted', () => {
+describe('the start count in the meta file', () => {
+  it('is 0 if the store was written by a version that did not count starts', () => {
     const store = new Uint8Array(16).fill(7)
     const hardStates = [{ group: 1, position: 4_096, bytes: Uint8Array.of(1, 2, 3) }]
     const slot = encodeMetaSlot({ store, seq: 2, durable: 9, hardStates, starts: 0 })
@@ -108,7 +108,7 @@ describe('the start count in meta', () => {
     file.close()
   })
 
-  it('fits into a slot that is full of hard states', () => {
+  it('is stored even if hard states fill the rest of the meta file slot', () => {
     const hardStates = Array.from({ length: 400 }, (_, group) => ({
       group,
       position: Number.MAX_SAFE_INTEGER,

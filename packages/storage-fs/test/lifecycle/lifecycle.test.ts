@@ -34,10 +34,10 @@ async function expectReleased({ storage, fs, clock }: Store): Promise<void> {
   unlock?.()
 }
 
-describe('the report of a start', () => {
+describe('the recovery report', () => {
   const plain = { tailAmbiguous: false, cutBytes: 0, forwardedBytes: 0, scannedBytes: 16_384 }
 
-  it('is missing before, and says "new" in an empty directory', async () => {
+  it('describes the log tail as "new" for an empty directory', async () => {
     const one = new Store()
     const { recovery, fallbacks, faults, damagedSnapshots, spaceLow } = one.storage
     expect(recovery).toBeUndefined()
@@ -47,7 +47,7 @@ describe('the report of a start', () => {
     expect([one.storage.mayLackGroups, one.watch.lines]).toEqual([false, []])
   })
 
-  it('says "closed", with the bytes of all segments', async () => {
+  it('describes the log tail as "closed" after a clean close', async () => {
     const { storage, watch } = await store({}, await (await storeWith(14)).closed())
     // The first one has a header, the state of the group, and twelve entries.
     const scannedBytes = 4096 + 48 + 12 * FRAME_BYTES + 16_384
@@ -58,18 +58,21 @@ describe('the report of a start', () => {
   it.each([
     [0, FRAME_BYTES],
     [50, 0],
-  ])('says "clean" after %d ms of silence, and rewrites %d bytes', async (ms, forwardedBytes) => {
-    const one = await storeWith(3)
-    await one.clock.pass(ms)
-    const { storage, watch, log } = await store({}, one.crashed())
-    expect(storage.recovery).toEqual({ ...plain, tail: 'clean', forwardedBytes })
-    expect([(await log.load()).lastIndex, watch.lines]).toEqual([3, []])
-  })
+  ])(
+    'describes the log tail as "clean" if a crash comes %d ms after the last complete write',
+    async (ms, forwardedBytes) => {
+      const one = await storeWith(3)
+      await one.clock.pass(ms)
+      const { storage, watch, log } = await store({}, one.crashed())
+      expect(storage.recovery).toEqual({ ...plain, tail: 'clean', forwardedBytes })
+      expect([(await log.load()).lastIndex, watch.lines]).toEqual([3, []])
+    },
+  )
 
   it.each([
     ['payload', 32],
     ['header', -40],
-  ])('says "torn" if the last write lacks a part of its %s, and logs its size', async (_, at) => {
+  ])('describes the log tail as "torn" if the last write has a damaged %s', async (_, at) => {
     const fs = (await storeWith(3)).crashed()
     flip(fs, positionOf(fs, 'entry', 3) + at)
     const one = await store({}, fs)
@@ -79,14 +82,14 @@ describe('the report of a start', () => {
     expect((await one.log.load()).lastIndex).toBe(2)
   })
 
-  it('warns while the mark of a repair is there', async () => {
+  it('is accompanied by a warning as long as the "repaired" marker file exists', async () => {
     const fs = await (await storeWith(1)).closed()
     fs.open('/data/repaired', 'wx+').close()
     expect((await store({}, fs)).logged('warn', /repair/)).toEqual([{ path: '/data/repaired' }])
   })
 })
 
-describe('a start that is refused', () => {
+describe('opening a storage', () => {
   const ofAnotherStore = (path: string) => async (fs: CrashFs) => {
     const other = await (await new Store({}, crashFs(), 2).open()).append(1, 14)
     overwrite(fs, path, contentOf(await other.closed(), path))
@@ -114,7 +117,7 @@ describe('a start that is refused', () => {
     ],
     ['the meta file of another store', ofAnotherStore('/data/meta'), corrupt(/meta/)],
     [
-      'a segment under another name',
+      'a segment file with the wrong name',
       (fs) => fs.rename(SECOND_SEGMENT, '/data/log/0000000003.seg'),
       corrupt(/is segment 2/),
     ],
@@ -124,32 +127,32 @@ describe('a start that is refused', () => {
       corrupt(/no segment/),
     ],
     [
-      'nothing but a snapshot',
+      'a snapshot but no log and no meta file',
       (fs) => [fs.rename('/data/log', '/data/elsewhere'), fs.unlink('/data/meta')],
       corrupt(/log is gone/),
     ],
     [
-      'no file of its only snapshot',
+      'that the file of the only snapshot is missing',
       (fs) => fs.unlink(`/data/snapshots/${fs.readdir('/data/snapshots')[0]}`),
       corrupt(/there is none/, { group: 'g' }),
     ],
-    ['a damaged state of a group', (fs) => damage(fs, 'state'), corrupt(/state of a group/)],
+    ['a damaged group state record', (fs) => damage(fs, 'state'), corrupt(/state of a group/)],
     [
-      'a damaged record of a snapshot',
+      'a damaged snapshot record',
       (fs) => damage(fs, 'snapshot', 14),
       corrupt(/snapshot of a group/),
     ],
     [
-      'a damaged header of a frame',
+      'a damaged frame header',
       (fs) => flip(fs, 48 + FRAME_BYTES + 8),
       corrupt(/finished segment/, { position: 48 + FRAME_BYTES }),
     ],
     [
-      'a format that only a newer version reads',
+      'a format that only a newer version can read',
       (fs) => newerFormat(fs, 2),
       { code: 'STORAGE_VERSION_MISMATCH', details: { found: 7, supported: 1 } },
     ],
-  ])('with %s, also with "repair", releases everything', async (_, change, error) => {
+  ])('fails, even in repair mode, if recovery finds %s', async (_, change, error) => {
     const first = await storeWith(14)
     await first.write({ snapshot: await snapshotAt(first.log, 14) })
     const fs = await first.closed()
@@ -161,13 +164,13 @@ describe('a start that is refused', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('does not happen for a newer format that this version can read', async () => {
+  it('succeeds with a newer format that is marked as readable by this version', async () => {
     const fs = await (await storeWith(1)).closed()
     newerFormat(fs, 1)
     expect((await (await store({}, fs)).log.load()).lastIndex).toBe(1)
   })
 
-  it('happens for a record of an unknown type, unless the record is optional', () => {
+  it('fails on a record of an unknown type, unless the record is marked as optional', () => {
     const record = { type: 99, kind: 0, group: 1, index: 0, epoch: 0, at: 0 }
     const apply = (flags: number): void =>
       applyRecord(
@@ -187,7 +190,7 @@ describe('a start that is refused', () => {
     ['EACCES', 'STORAGE_FAILED', /owner/],
     ['EPERM', 'STORAGE_FAILED', /owner/],
     ['EIO', 'STORAGE_FAILED', /\/data cannot be opened: EIO$/],
-  ])('by %s fails with %s', async (system, code, message) => {
+  ])('reports the system error %s as %s', async (system, code, message) => {
     const one = new Store({}, await (await storeWith(1)).closed())
     failing(one.fs, 'writev', system)
     await expect(one.open()).rejects.toMatchObject({
@@ -198,7 +201,10 @@ describe('a start that is refused', () => {
     await expectReleased(one)
   })
 
-  it.each([{ cluster: 'other' }, { host: 'other' }])('for %j names both owners', async (other) => {
+  it.each([
+    ['cluster', { cluster: 'other' }],
+    ['host', { host: 'other' }],
+  ])('fails with CLUSTER_MISMATCH if the data belongs to another %s', async (_, other) => {
     const one = new Store({}, await (await storeWith(1)).closed())
     const found = { cluster: 'c', host: 'a' }
     await expect(one.storage.open({ ...contextWith(one.clock), ...other })).rejects.toMatchObject({
@@ -208,13 +214,16 @@ describe('a start that is refused', () => {
     await expectReleased(one)
   })
 
-  it.each([{ cluster: 'a/b' }, { host: '' }])('for the id in %j makes no file', async (id) => {
+  it.each([
+    ['the cluster ID contains a slash', { cluster: 'a/b' }],
+    ['the host ID is empty', { host: '' }],
+  ])('fails without creating files if %s', async (_, id) => {
     const { storage, fs, clock } = new Store()
     await expect(storage.open({ ...contextWith(clock), ...id })).rejects.toThrow(/id/)
     expect(fs.readdir('/')).toEqual([])
   })
 
-  it('leaves the lock to the storage that has it', async () => {
+  it('fails if another storage holds the lock, and leaves that lock in place', async () => {
     const { fs } = await store()
     const second = new Store({}, fs)
     await expect(second.open()).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
@@ -243,7 +252,7 @@ it('a start removes unfinished files and unused snapshots, and no other files', 
 describe('a group', () => {
   const inUse = expect.objectContaining({ code: 'INVALID_ARGUMENT' })
 
-  it('is in use until its log is closed, and while it is dropped', async () => {
+  it('cannot be opened or dropped while it is in use', async () => {
     const one = await storeWith(1)
     const { storage, log } = one
     expect(() => storage.group('g', ALGORITHM)).toThrow(inUse)
@@ -259,7 +268,7 @@ describe('a group', () => {
     expect((await storage.group('g', ALGORITHM).load()).lastIndex).toBe(0)
   })
 
-  it('without a write is not listed, and is dropped without one', async () => {
+  it('that was never written leaves no trace in the storage', async () => {
     const { storage, log, fs } = await store()
     await log.close()
     const writes = callsOf(fs, 'writev')
@@ -268,7 +277,7 @@ describe('a group', () => {
     expect(writes).toEqual([])
   })
 
-  it('needs a valid id, and the algorithm of its data', async () => {
+  it('can be opened only with a valid ID and the consensus algorithm that wrote its data', async () => {
     const { storage, log } = await storeWith(1)
     await log.close()
     expect(() => storage.group('../g', ALGORITHM)).toThrow(/group id/)
@@ -282,13 +291,13 @@ describe('a group', () => {
   })
 })
 
-describe('a failed sync', () => {
+describe('if syncing', () => {
   it.each([
-    ['of the log', /\.seg/, entry(2)],
-    ['of a batch that is larger than the ring', /\.seg/, entry(2, 5000)],
-    ['of the second copy of a vote', /meta$/, entry(2)],
-    ['of the next segment', /spare/, entry(2, 12_000)],
-  ])('%s fails every call with one error, and is not tried again', async (_, path, next) => {
+    ['the log', /\.seg/, entry(2)],
+    ['a batch that is larger than the ring buffer', /\.seg/, entry(2, 5000)],
+    ['a vote to the meta file', /meta$/, entry(2)],
+    ['the next segment', /spare/, entry(2, 12_000)],
+  ])('%s fails, every later call fails with the same error', async (_, path, next) => {
     const one = await storeWith(1, { ringBytes: 4096 })
     const { storage, log, fs } = one
     const other = storage.group('other', ALGORITHM)
@@ -311,7 +320,7 @@ describe('a failed sync', () => {
     await expectReleased(one)
   })
 
-  it('during a close is reported by it', async () => {
+  it('fails while the storage is closing, close() rejects', async () => {
     const one = await storeWith(1)
     failing(one.fs, 'datasync', 'EIO')
     await expect(one.storage.close()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
@@ -319,8 +328,8 @@ describe('a failed sync', () => {
   })
 })
 
-describe('a close', () => {
-  it('ends all timers, and removes the spare segment and its listener', async () => {
+describe('closing a storage', () => {
+  it('leaves no timer, abort listener or preallocated segment behind', async () => {
     const one = await storeWith(14, { scrubBytesPerSecond: 1000, lowWaterBytes: 2e12 })
     const { signal } = new AbortController()
     await one.storage.close({ signal })
@@ -329,7 +338,7 @@ describe('a close', () => {
     await expectReleased(one)
   })
 
-  it('keeps the lock until pending writes are durable, and takes no new ones', async () => {
+  it('keeps the lock until pending writes are durable, and refuses new writes', async () => {
     const one = await storeWith(1)
     const resume = one.stall()
     const written = one.append(2, 2)
@@ -344,7 +353,7 @@ describe('a close', () => {
   })
 
   it.each(['before', 'during'])(
-    'does not wait for writes if its signal is aborted %s the close',
+    'does not wait for writes if the signal is aborted %s the call',
     async (when) => {
       const one = await storeWith(1)
       one.stall()
@@ -361,20 +370,20 @@ describe('a close', () => {
     },
   )
 
-  it('that is aborted without pending writes is clean', async () => {
+  it('with an aborted signal is still a clean shutdown if no writes are pending', async () => {
     const one = await storeWith(1)
     await one.storage.close({ signal: AbortSignal.abort() })
     expect((await store({}, one.crashed())).storage.recovery?.tail).toBe('closed')
   })
 
-  it('during the start waits for it and releases everything', async () => {
+  it('during startup waits for the startup to finish, and then releases all resources', async () => {
     const one = new Store({ scrubBytesPerSecond: 1000, ballastBytes: 1000 })
     await Promise.all([one.open(), one.storage.close()])
     await expectReleased(one)
   })
 })
 
-it('a write that makes no progress fails the storage', async () => {
+it('the storage fails with STORAGE_FAILED if a write system call writes zero bytes', async () => {
   for (const path of [/\.seg/, /meta/]) {
     const one = await storeWith(1)
     one.fs.hook = (call) => (call.name === 'writev' && path.test(call.path) ? 0 : undefined)
@@ -383,14 +392,19 @@ it('a write that makes no progress fails the storage', async () => {
   }
 })
 
-describe('a start uses the older snapshot', () => {
+describe('recovery falls back to the older snapshot', () => {
   async function withTwo() {
     const one = await storeWith(6)
     const [older, newer] = [await snapshotAt(one.log, 2), await snapshotAt(one.log, 5)]
     return { one, older, newer, path: `/data/snapshots/1.${newer.id}.snap` }
   }
 
-  it.each(['missing', 'empty', 'short', 'another one'])('if the newer is %s', async (how) => {
+  it.each([
+    ['is missing', 'missing'],
+    ['is empty', 'empty'],
+    ['is truncated', 'short'],
+    ['contains a different snapshot', 'another one'],
+  ])('if the newer snapshot’s file %s', async (_, how) => {
     const { one, older, newer, path } = await withTwo()
     for (const snapshot of [older, newer]) await one.write({ snapshot, compactTo: snapshot.index })
     const fs = await one.closed()
@@ -399,10 +413,13 @@ describe('a start uses the older snapshot', () => {
     if (how !== 'missing') fs.open(path, 'wx+').close()
     if (how === 'short') overwrite(fs, path, bytes.subarray(0, -1))
     if (how === 'another one') overwrite(fs, path, bytes)
-    expect(await (await store({}, fs)).log.load()).toMatchObject({ snapshot: older, firstIndex: 3 })
+    expect(await (await store({}, fs)).log.load()).toMatchObject({
+      snapshot: older,
+      firstIndex: 3,
+    })
   })
 
-  it('only if the log reaches back to it', async () => {
+  it('only if the log still has the entries after the older snapshot', async () => {
     const { one, older, newer, path } = await withTwo()
     await one.write({ snapshot: older })
     await one.write({ truncateFrom: 4, snapshot: newer, compactTo: 5 })
@@ -413,16 +430,32 @@ describe('a start uses the older snapshot', () => {
 })
 
 describe('a batch', () => {
-  it.each<[RegExp, (snapshot: SnapshotMeta) => Partial<WriteBatch>]>([
-    [/comes next/, () => ({ seq: 9 })],
-    [/without a gap/, () => ({ append: [entry(7)] })],
-    [/without a gap/, () => ({ append: [entry(6), entry(6)] })],
-    [/still holds/, () => ({ truncateFrom: 2 })],
-    [/at most to the snapshot/, () => ({ compactTo: 5 })],
-    [/only at the snapshot/, () => ({ truncateFrom: 3, compactTo: 3 })],
-    [/not older/, (snapshot) => ({ snapshot: { ...snapshot, index: 3 } })],
-    [/finished snapshot/, (snapshot) => ({ snapshot: { ...snapshot, id: 'other' } })],
-  ])('that breaks the contract is refused, and changes nothing: %s', async (message, batch) => {
+  it.each<[string, RegExp, (snapshot: SnapshotMeta) => Partial<WriteBatch>]>([
+    ['has an out-of-order sequence number', /comes next/, () => ({ seq: 9 })],
+    ['leaves a gap after the last entry', /without a gap/, () => ({ append: [entry(7)] })],
+    ['appends the same index twice', /without a gap/, () => ({ append: [entry(6), entry(6)] })],
+    [
+      'truncates from an index that is already compacted',
+      /still holds/,
+      () => ({ truncateFrom: 2 }),
+    ],
+    ['compacts beyond the snapshot', /at most to the snapshot/, () => ({ compactTo: 5 })],
+    [
+      'empties the log at an index other than the snapshot’s',
+      /only at the snapshot/,
+      () => ({ truncateFrom: 3, compactTo: 3 }),
+    ],
+    [
+      'records a snapshot older than the current one',
+      /not older/,
+      (snapshot) => ({ snapshot: { ...snapshot, index: 3 } }),
+    ],
+    [
+      'records a snapshot that was never written',
+      /finished snapshot/,
+      (snapshot) => ({ snapshot: { ...snapshot, id: 'other' } }),
+    ],
+  ])('is refused and changes nothing if it %s', async (_, message, batch) => {
     const one = await storeWith(5)
     const snapshot = await snapshotAt(one.log, 4)
     await one.write({ snapshot, compactTo: 2 })
@@ -433,7 +466,7 @@ describe('a batch', () => {
     expect([firstIndex, lastIndex]).toEqual([3, 6])
   })
 
-  it('keeps indexes and epochs above 32 bits', async () => {
+  it('preserves indexes and epochs that need more than 32 bits', async () => {
     const one = await store()
     const index = 2 ** 40 + 1
     const last = { ...entry(index + 1, 1), epoch: Number.MAX_SAFE_INTEGER }
@@ -445,7 +478,7 @@ describe('a batch', () => {
     expect((await (await store({}, one.crashed())).log.load()).tail).toEqual([last])
   })
 
-  it('that compacts removes the damaged and the membership entries up to there', async () => {
+  it('that compacts the log also removes damaged entries and membership entries', async () => {
     const one = await store()
     const append = [1, 2, 3].map((at) => ({ ...entry(at, 9), kind: 'membership' as const }))
     await one.write({ append })
@@ -459,7 +492,7 @@ describe('a batch', () => {
   })
 })
 
-it('keeps its own copy of a hard state that is a Buffer', async () => {
+it('the caller may reuse a hard state Buffer, because the log copies the bytes', async () => {
   const one = await store()
   const hardState = Buffer.of(1)
   await one.write({ hardState })
@@ -470,7 +503,7 @@ it('keeps its own copy of a hard state that is a Buffer', async () => {
   await one.storage.close()
 })
 
-it('releases its files and its pipe if a start fails before there is a journal', async () => {
+it('a storage that fails early in startup closes its files and its I/O pipe', async () => {
   const one = new Store()
   let isClosed = false
   one.adapt = (pipe) => {

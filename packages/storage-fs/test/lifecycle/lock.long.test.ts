@@ -81,8 +81,8 @@ describe.each<[Kernel, Kernel]>([
   ['with', 'without'],
   ['without', 'with'],
   ['without', 'without'],
-])('a process %s the lock of the kernel, and one %s', (first, second) => {
-  it('exclude each other, and the next has the lock as soon as one is killed', async () => {
+])('when one process runs %s kernel file locks and another runs %s them,', (first, second) => {
+  it('only one process holds the directory lock at a time', async () => {
     const owner = await locker(first)
     expect(owner.said).toBe('locked')
     expect((await locker(second)).said).toBe('taken')
@@ -98,7 +98,7 @@ const apart = ['unshare', '-n']
 const mayBeApart = spawnSync('unshare', ['-n', 'true']).status === 0
 
 // Without the right to make a namespace of the network there is no second container to try.
-it.skipIf(!mayBeApart)('excludes a process in another container', async () => {
+it.skipIf(!mayBeApart)('the lock excludes a process in another container', async () => {
   const owner = await locker('without', apart)
   expect(owner.said).toBe('locked')
   expect((await locker('without', apart)).said).toBe('taken')
@@ -110,13 +110,13 @@ it.skipIf(!mayBeApart)('excludes a process in another container', async () => {
 /** Root may read everything, so that it needs another user to be refused a file. */
 const unprivileged: SpawnOptions = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {}
 
-it('takes over from a process of another user that has closed the directory', async () => {
+it('a process can take the lock after a process of another user has closed the directory', async () => {
   for (const path of [scratch, directory]) chmodSync(path, 0o777)
   writeFileSync(join(directory, 'LOCK.1'), '', { mode: 0o000 })
   expect((await locker('with', [], unprivileged)).said).toBe('locked')
 })
 
-it('treats a plain file as a dead socket, even without permission to open it', async () => {
+it('an inaccessible plain file in place of a lock socket does not block locking', async () => {
   writeFileSync(join(directory, 'LOCK.1'), '')
   const refused = Object.assign(new Error('EACCES'), { code: 'EACCES' })
   const connect = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket) {
@@ -130,33 +130,36 @@ it('treats a plain file as a dead socket, even without permission to open it', a
 })
 
 // Only root can leave files that the owner of the directory cannot open.
-describe.runIf(process.getuid?.() === 0)('root in the directory of another user', () => {
-  beforeEach(() => {
-    chmodSync(scratch, 0o755)
-    chownSync(directory, 65_534, 65_534)
-  })
+describe.runIf(process.getuid?.() === 0)(
+  'a root process that locks the directory of another user',
+  () => {
+    beforeEach(() => {
+      chmodSync(scratch, 0o755)
+      chownSync(directory, 65_534, 65_534)
+    })
 
-  it('leaves a lock file that the owner can open, and a socket that the owner can check', async () => {
-    const unlock = await lockFile(join(directory, 'LOCK'))
-    expect(statSync(join(directory, 'LOCK')).uid).toBe(65_534)
-    expect(statSync(join(directory, 'LOCK.1')).mode & 0o666).toBe(0o666)
-    unlock?.()
-  })
+    it('leaves the lock file and the lock socket accessible to that user', async () => {
+      const unlock = await lockFile(join(directory, 'LOCK'))
+      expect(statSync(join(directory, 'LOCK')).uid).toBe(65_534)
+      expect(statSync(join(directory, 'LOCK.1')).mode & 0o666).toBe(0o666)
+      unlock?.()
+    })
 
-  it('keeps this user out as long as it lives', async () => {
-    const root = await locker('with')
-    expect(root.said).toBe('locked')
-    expect((await locker('with', [], unprivileged)).said).toBe('taken')
-    await killed(root)
-    expect((await locker('with', [], unprivileged)).said).toBe('locked')
-  })
-})
+    it('keeps that user out for as long as the root process lives', async () => {
+      const root = await locker('with')
+      expect(root.said).toBe('locked')
+      expect((await locker('with', [], unprivileged)).said).toBe('taken')
+      await killed(root)
+      expect((await locker('with', [], unprivileged)).said).toBe('locked')
+    })
+  },
+)
 
-describe('the socket in the directory', () => {
+describe('the lock socket in the data directory', () => {
   const sockets = (): readonly string[] =>
     readdirSync(directory).filter((name) => lstatSync(join(directory, name)).isSocket())
 
-  it('admits one process, however many compete', async () => {
+  it('is granted to exactly one of several competing callers', async () => {
     for (let round = 0; round < 40; round++) {
       const all = await Promise.all(Array.from({ length: 6 }, () => lockWithSocket(directory)))
       const owners = all.filter((unlock) => unlock !== undefined)
@@ -167,7 +170,7 @@ describe('the socket in the directory', () => {
     expect(readdirSync(directory)).toHaveLength(1)
   })
 
-  it('is refused, without an error, if the owner has removed it before it listened', async () => {
+  it('is refused without an error if the lock holder deletes the socket that the caller has just created', async () => {
     const owner = await lockWithSocket(directory)
     const listen = Server.prototype.listen
     const spy = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (
@@ -186,7 +189,7 @@ describe('the socket in the directory', () => {
     }
   })
 
-  it('leaves a directory that can be copied', async () => {
+  it('is removed on unlock, so that the directory can be copied', async () => {
     const unlock = await lockWithSocket(directory)
     expect(sockets()).toHaveLength(1)
     unlock?.()
@@ -194,7 +197,7 @@ describe('the socket in the directory', () => {
     cpSync(directory, `${directory}-copy`, { recursive: true })
   })
 
-  it('needs no short path', async () => {
+  it('works in a directory with a very long path', async () => {
     for (let depth = 0; depth < 5; depth++) mkdirSync((directory = join(directory, 'd'.repeat(60))))
     const unlock = await lockWithSocket(directory)
     expect(unlock).toBeDefined()
@@ -203,7 +206,7 @@ describe('the socket in the directory', () => {
   })
 })
 
-describe('without a program that locks files', () => {
+describe('without the flock program, lockFile', () => {
   const system: LockSystem = {
     platform: 'linux',
     isLocal: () => true,
@@ -221,12 +224,12 @@ describe('without a program that locks files', () => {
     await expect(refused).rejects.toThrow(/Install it .* local disk, or set "lock: false"/)
   })
 
-  it('refuses a system whose kernel should have locked the file', async () => {
+  it('refuses to continue on macOS if the kernel did not lock the file', async () => {
     await expect(lock({ platform: 'darwin' })).rejects.toThrow(/its file system locks no files/)
   })
 })
 
-it('on macOS, locks with the kernel alone and creates no socket', async () => {
+it('on macOS, lockFile uses only the kernel lock and creates no socket', async () => {
   const path = join(directory, 'LOCK')
   const system: LockSystem = {
     platform: 'darwin',
@@ -240,7 +243,7 @@ it('on macOS, locks with the kernel alone and creates no socket', async () => {
   unlock?.()
 })
 
-describe('with the lock of the kernel, where no socket can be made', () => {
+describe('with a kernel file lock but no lock socket, lockFile', () => {
   const path = (): string => join(directory, 'LOCK')
   const system: LockSystem = { platform: 'linux', isLocal: () => true, lockWithKernel }
   const withoutKernel: LockSystem = {
@@ -265,7 +268,7 @@ describe('with the lock of the kernel, where no socket can be made', () => {
   }
 
   it.each(['EAFNOSUPPORT', 'EPERM'])(
-    'starts where the system forbids sockets: %s',
+    'succeeds and excludes a second caller if the system forbids sockets with %s',
     async (code) => {
       failToListen(code, 'everywhere')
       const unlock = await lockFile(path(), system)
@@ -275,7 +278,7 @@ describe('with the lock of the kernel, where no socket can be made', () => {
     },
   )
 
-  it('keeps out a later process without the lock of the kernel', async () => {
+  it('excludes a later process that cannot use kernel file locks', async () => {
     failToListen('EAFNOSUPPORT', 'everywhere')
     const unlock = await lockFile(path(), system)
     vi.restoreAllMocks()
@@ -286,7 +289,7 @@ describe('with the lock of the kernel, where no socket can be made', () => {
     unlock?.()
   })
 
-  it('starts on a full disk, unless a living process has a socket there', async () => {
+  it('succeeds on a full disk, unless a running process holds a lock socket in the directory', async () => {
     const owner = await lockWithSocket(directory)
     failToListen('ENOSPC', 'in directories')
     expect(await lockFile(path(), system)).toBeUndefined()
@@ -298,9 +301,9 @@ describe('with the lock of the kernel, where no socket can be made', () => {
 })
 
 it.each([
-  ['util-linux, and then asks no other program', { flock: 'exit 71', busybox: 'exit 1' }],
+  ['util-linux', { flock: 'exit 71', busybox: 'exit 1' }],
   ['busybox', { flock: 'echo flock: No locks available >&2; exit 1' }],
-])('takes no error for a lock of another process, with the flock of %s', (_name, scripts) => {
+])('an error from the flock of %s is not mistaken for a held lock', (_name, scripts) => {
   const programs = join(directory, 'bin')
   mkdirSync(programs)
   for (const [name, script] of Object.entries(scripts))

@@ -23,7 +23,7 @@ import {
 const invalid = (name: string): unknown =>
   expect.objectContaining({ code: 'INVALID_OPTIONS', message: expect.stringContaining(name) })
 
-describe('values', () => {
+describe('option values', () => {
   it('have the documented defaults', () => {
     expect(resolveOptions({})).toEqual({
       segmentBytes: 33_554_432,
@@ -49,18 +49,18 @@ describe('values', () => {
     ['scrubBytesPerSecond', 0, 1_073_741_824],
     ['markerIdleMs', 0, 86_400_000],
     ['ringBytes', 4096, 1_073_741_824],
-  ] as const)('%s is an integer from %d to %d', (name, min, max) => {
+  ] as const)('for %s must be integers from %d to %d', (name, min, max) => {
     for (const value of [min, max]) expect(resolveOptions({ [name]: value })[name]).toBe(value)
     for (const value of [min - 1, max + 1, min + 0.5, Number.NaN, String(min)])
       expect(() => fsStorage('unused', { [name]: value })).toThrow(invalid(name))
   })
 
   it.each([
-    ['onDamage', 'ignore'],
-    ['strictTail', 'false'],
-    ['lock', 0],
-    ['segmentSize', 65_536],
-  ])('%s: %j is refused', (name, value) => {
+    ['an unknown onDamage mode', 'onDamage', 'ignore'],
+    ['a string for strictTail', 'strictTail', 'false'],
+    ['a number for lock', 'lock', 0],
+    ['an unknown option', 'segmentSize', 65_536],
+  ])('are refused with INVALID_OPTIONS if they include %s', (_, name, value) => {
     expect(() => fsStorage('unused', { [name]: value })).toThrow(invalid(name))
   })
 })
@@ -75,7 +75,7 @@ describe('segmentBytes', () => {
     expect(await second.log.read({ first: 1, last: 34, bytesMax: 1e6 })).toHaveLength(34)
   })
 
-  it('applies on the file system of a caller', async () => {
+  it('also applies to a file system that the caller supplies', async () => {
     const fs = crashFs()
     const steps = new Set<string>()
     const pace = async (step: string): Promise<void> => void steps.add(step)
@@ -91,7 +91,7 @@ describe('segmentBytes', () => {
   })
 })
 
-it('ringBytes is the size of the buffer, and batches of any size pass it in order', async () => {
+it('batches of any size are written in order through a write buffer of ringBytes', async () => {
   const fs = crashFs()
   const sizes: number[] = []
   const pipe = (bytes: number) => (sizes.push(bytes), pacedPipe(fs, bytes, async () => {}))
@@ -128,7 +128,7 @@ describe('markerIdleMs', () => {
     )
   }
 
-  it('is the idle time after which meta records the last write as durable', async () => {
+  it('is the idle time after which the meta file records the last write as durable', async () => {
     const one = await storeWith(1, { markerIdleMs: 200 })
     await one.clock.pass(150)
     await one.append(2, 2)
@@ -138,7 +138,7 @@ describe('markerIdleMs', () => {
     expect(await verdict(one, 2)).toBe('STORAGE_CORRUPT')
   })
 
-  it('costs one sync, however long the log stays idle', async () => {
+  it('causes only one sync, however long the log stays idle', async () => {
     const { fs, clock } = await storeWith(1)
     const syncs = callsOf(fs, 'datasync')
     await clock.pass(60_000)
@@ -147,7 +147,7 @@ describe('markerIdleMs', () => {
 })
 
 describe('strictTail', () => {
-  it('refuses an unfinished write, and leaves it for a start without the option', async () => {
+  it('refuses to open a log that ends in a torn write', async () => {
     const fs = (await storeWith(3)).crashed()
     const position = damage(fs, 'entry', 3) - 48
     const refusal = { code: 'STORAGE_CORRUPT', details: { position } }
@@ -156,17 +156,17 @@ describe('strictTail', () => {
     expect((await (await store({}, fs)).log.load()).lastIndex).toBe(2)
   })
 
-  it('accepts a crash that left only whole writes', async () => {
+  it('accepts a log after a crash that left only complete writes', async () => {
     const { log } = await store({ strictTail: true }, (await storeWith(3)).crashed())
     expect((await log.load()).lastIndex).toBe(3)
   })
 })
 
 it.each([
-  [undefined, false],
-  ['halt', false],
-  ['repair', true],
-] as const)('onDamage %s: faulty ranges are supported: %s', async (onDamage, faultyRanges) => {
+  ['fails the startup by default', undefined, false],
+  ['fails the startup if onDamage is "halt"', 'halt', false],
+  ['is reported but does not fail the startup if onDamage is "repair"', 'repair', true],
+] as const)('a damaged entry %s', async (_, onDamage, faultyRanges) => {
   const fs = await (await storeWith(3)).closed()
   const position = damage(fs, 'entry', 2)
   const one = new Store({ onDamage }, fs)
@@ -183,9 +183,9 @@ it.each([
 })
 
 it.each([
-  [undefined, ['/data/LOCK']],
-  [false, []],
-])('lock %s takes the locks %j', async (lock, expected) => {
+  ['locks its directory by default', undefined, ['/data/LOCK']],
+  ['does not lock its directory if the lock option is false', false, []],
+])('the storage %s', async (_, lock, expected) => {
   const fs = crashFs()
   const locks = callsOf(fs, 'lock')
   await store({ lock }, fs)
@@ -199,28 +199,25 @@ function storeWithFree(freeBytes: number, options: FsStorageOptions): Promise<St
 }
 
 it.each([
-  [50_000, false],
-  [49_999, true],
-])('lowWaterBytes of 50,000 with %d free at the start: %s', async (freeBytes, isLow) => {
+  ['false if the free space at startup equals', 50_000, false],
+  ['true if the free space at startup is below', 49_999, true],
+])('spaceLow is %s lowWaterBytes', async (_, freeBytes, isLow) => {
   const { storage } = await storeWithFree(freeBytes, { lowWaterBytes: 50_000 })
   expect(storage.spaceLow).toBe(isLow)
 })
 
 it.each([
-  [30_000, 30_000 + 50_000 + 16_384, [30_000]],
-  [30_000, 30_000 + 50_000 + 16_383, []],
-  [0, 1e9, []],
-])(
-  'ballastBytes of %d with %d free leave the low-water mark and a segment: %j',
-  async (ballastBytes, freeBytes, sizes) => {
-    const { fs } = await storeWithFree(freeBytes, { ballastBytes, lowWaterBytes: 50_000 })
-    const names = fs.readdir('/data').filter((name) => name.startsWith('ballast'))
-    const durable = fs.afterCrash([])
-    expect(names.map((name) => contentOf(durable, `/data/${name}`).length)).toEqual(sizes)
-  },
-)
+  ['is created if just enough space stays free', 30_000, 30_000 + 50_000 + 16_384, [30_000]],
+  ['is not created if too little space would stay free', 30_000, 30_000 + 50_000 + 16_383, []],
+  ['is not created if ballastBytes is 0', 0, 1e9, []],
+])('the ballast file (reserved disk space) %s', async (_, ballastBytes, freeBytes, sizes) => {
+  const { fs } = await storeWithFree(freeBytes, { ballastBytes, lowWaterBytes: 50_000 })
+  const names = fs.readdir('/data').filter((name) => name.startsWith('ballast'))
+  const durable = fs.afterCrash([])
+  expect(names.map((name) => contentOf(durable, `/data/${name}`).length)).toEqual(sizes)
+})
 
-it('scrubBytesPerSecond sets the time between two reads', async () => {
+it('scrubBytesPerSecond sets the interval between the reads of the scrubber', async () => {
   const chunk = 262_144
   const one = await storeWith(1, { scrubBytesPerSecond: 2 * chunk })
   await one.write({ snapshot: await snapshotAt(one.log, 1, 3 * chunk) })

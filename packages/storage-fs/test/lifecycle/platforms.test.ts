@@ -1,4 +1,4 @@
-// Where systems differ: what a path is, which directories may be listed, and how much space is free.
+// Platform differences: path syntax, directory permissions, and free space.
 import {
   chmodSync,
   chownSync,
@@ -49,7 +49,7 @@ describe('the directory of a storage', () => {
     expect(synced).toEqual(['C:\\', 'C:\\data', 'C:\\data\\quorate'])
   })
 
-  it('fails without an endless loop if its drive is missing', () => {
+  it('is reported as missing if its Windows drive does not exist', () => {
     const { fs } = directories([])
     const refuses: Fs = {
       ...fs,
@@ -60,7 +60,7 @@ describe('the directory of a storage', () => {
     expect(() => makeDirectories(refuses, 'Z:\\data', win32.dirname)).toThrow('ENOENT')
   })
 
-  it('may be made with that of another host at the same time', () => {
+  it('is created even if another host creates its parent directory at the same time', () => {
     const { fs, made } = directories(['/'])
     const contested: Fs = {
       ...fs,
@@ -79,7 +79,7 @@ describe('the directory of a storage', () => {
     expect(made()).toEqual(['/srv/me/data'])
   })
 
-  it('may be mounted below a file system that has no sync, but not below one whose sync fails', () => {
+  it('is created even if an ancestor’s file system does not support sync', () => {
     const syncedBelow = (code: string): readonly string[] => {
       const { fs, synced } = directories(['/', '/var'])
       const syncDir = (path: string): void => {
@@ -118,26 +118,29 @@ describe('the directory of a storage', () => {
 })
 
 // Only root can leave files that another user cannot open.
-it.skipIf(process.getuid?.() !== 0)('a store keeps its owner after a repair by root', async () => {
-  const nobody = 65_534
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
-  chownSync(directory, nobody, nobody)
-  try {
-    const storage = fsStorage(directory, { segmentBytes: 16_384, ballastBytes: 0 })
-    const context = { cluster: 'test', host: 'a', clock: systemClock() }
-    await storage.open({ ...context, logger: silentLogger, metrics: noMetrics })
-    await storage.close()
-    await salvageStore(directory, { dryRun: false })
-    const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    expect(files).toContain(join('log.broken', '0000000001.seg'))
-    expect(files.filter((name) => lstatSync(join(directory, name)).uid !== nobody)).toEqual([])
-  } finally {
-    rmSync(directory, { recursive: true })
-  }
-})
+it.skipIf(process.getuid?.() !== 0)(
+  'the files of a store keep their owner after a repair by root',
+  async () => {
+    const nobody = 65_534
+    const directory = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
+    chownSync(directory, nobody, nobody)
+    try {
+      const storage = fsStorage(directory, { segmentBytes: 16_384, ballastBytes: 0 })
+      const context = { cluster: 'test', host: 'a', clock: systemClock() }
+      await storage.open({ ...context, logger: silentLogger, metrics: noMetrics })
+      await storage.close()
+      await salvageStore(directory, { dryRun: false })
+      const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+      expect(files).toContain(join('log.broken', '0000000001.seg'))
+      expect(files.filter((name) => lstatSync(join(directory, name)).uid !== nobody)).toEqual([])
+    } finally {
+      rmSync(directory, { recursive: true })
+    }
+  },
+)
 
 describe('the free space of a disk', () => {
-  it('is less than its total size', () => {
+  it('is above zero and at most the size of the disk', () => {
     const { freeBytes, totalBytes } = nodeFs.statfs(tmpdir())
     expect(freeBytes).toBeGreaterThan(0)
     expect(freeBytes).toBeLessThanOrEqual(totalBytes)

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { failing, storeWith } from '../support/stores.ts'
 
-it.each(['deleted', 'emptied'])('a write fails once the directory was %s', async (how) => {
+it.each(['deleted', 'emptied'])('a write fails after the directory was %s', async (how) => {
   const store = await storeWith(2)
   const { fs } = store
   if (how === 'deleted') failing(fs, 'readdir', 'ENOENT')

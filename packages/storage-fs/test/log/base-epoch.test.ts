@@ -41,7 +41,7 @@ async function snapshotAt(log: LogStorage, index: number): Promise<SnapshotMeta>
   return writer.finish()
 }
 
-describe('a segment with the epoch of the entry before the first', () => {
+describe('a segment that holds the epoch of the last compacted entry', () => {
   /** A log of 20 entries, 100 bytes each from position 100 on, followed by a state record. */
   function groupsCutAfter(index: number): Groups {
     const groups = new Groups()
@@ -63,7 +63,7 @@ describe('a segment with the epoch of the entry before the first', () => {
   const segments = [0, 1_500, 3_000].map((start) => ({ header: { start } }) as Segment)
   const sizes = new SegmentSizes(0, false)
 
-  it('is removed only after a new state record has that epoch', () => {
+  it('is removed only after that epoch has been written to the log again', () => {
     const groups = groupsCutAfter(14)
     const moves = planCollection(groups, segments, 9_000, sizes)?.moves ?? []
     const [move] = moves
@@ -74,7 +74,7 @@ describe('a segment with the epoch of the entry before the first', () => {
     expect(planCollection(groups, segments, 9_000, sizes)?.moves).toEqual([])
   })
 
-  it('is not needed if a later record has that epoch', () => {
+  it('is removed without copying if a later segment also holds that epoch', () => {
     expect(planCollection(groupsCutAfter(15), segments, 9_000, sizes)?.moves).toEqual([])
   })
 })
@@ -84,7 +84,7 @@ function unused(): never {
 }
 
 describe('a finished snapshot', () => {
-  it('keeps its file while a batch records an older snapshot', async () => {
+  it('keeps its file when an older snapshot is recorded in the log', async () => {
     const { storage, log } = await opened(crashFs())
     await log.write({ seq: 1, append: [1, 2, 3, 4, 5, 6].map(entry) })
     const metas: SnapshotMeta[] = []
@@ -97,7 +97,7 @@ describe('a finished snapshot', () => {
     await storage.close()
   })
 
-  it('loses its file if a batch records a newer snapshot first', async () => {
+  it('is deleted if a newer snapshot is recorded in the log first', async () => {
     const fs = crashFs()
     const { storage, log } = await opened(fs)
     await log.write({ seq: 1, append: [1, 2, 3, 4].map(entry) })

@@ -1,5 +1,5 @@
-// Storage on disk passes the suite that every storage must pass: over a file system that loses
-// what was not synced, and over the system's own with its threads.
+// Runs the storage conformance suite twice: on a simulated file system that loses unsynced data,
+// and on the real file system with its threads.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -12,7 +12,7 @@ import { describe, it } from 'vitest'
 import { crashFs } from '@quorate/sim'
 import { RECORD_HEADER_BYTES } from '../../src/format/layout.ts'
 import { offsetAt } from '../../src/format/segment.ts'
-import { DIRECTORY, recovered, storageOver } from '../support/crash-run.ts'
+import { recovered, storageOver } from '../support/crash-run.ts'
 
 let disks = 0
 
@@ -75,7 +75,7 @@ class MemoryFsDisk implements StorageDisk {
 }
 
 storageConformance({
-  name: `fsStorage over a file system in memory, in ${DIRECTORY}`,
+  name: 'fsStorage on a simulated file system:',
   test: { describe, it },
   create: async () => new MemoryFsDisk(),
 })
@@ -125,7 +125,7 @@ class DirectoryDisk implements StorageDisk {
 }
 
 storageConformance({
-  name: 'fsStorage in a directory',
+  name: 'fsStorage on the real file system:',
   test: { describe, it },
   crashKind: 'process-exit',
   create: async () => new DirectoryDisk(),

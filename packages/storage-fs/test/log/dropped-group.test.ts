@@ -14,7 +14,7 @@ import { Groups, applyRecord } from '../../src/recovery/replay.ts'
 import { contextWith } from '../support/crash-run.ts'
 import { ALGORITHM, entry, snapshotAt } from '../support/samples.ts'
 
-it('writes no record of a group after its drop record', async () => {
+it('the scrubber writes no record for a dropped group whose snapshot is damaged', async () => {
   const fs = crashFs()
   const clock = new ManualClock(queueMicrotask)
   /** Holds back every sync while it is set: the disk is slow. */
@@ -60,7 +60,7 @@ it('writes no record of a group after its drop record', async () => {
   await again.close()
 })
 
-it('skips such a record of an earlier version', () => {
+it('recovery ignores a lost-snapshot record for a dropped group', () => {
   const payload = encodeLostSnapshot('theirs')
   const bytes = new Uint8Array(RECORD_HEADER_BYTES + aligned(payload.length))
   bytes.set(payload, RECORD_HEADER_BYTES)

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { EpochRuns } from '../../src/groups/epoch-runs.ts'
 
-it('keep their order where a log is cut before the first entry that is known', () => {
+it('EpochRuns keeps epochs in order when the log is truncated before its first known entry', () => {
   // Entry 13 is the first in the remaining segments; then the log was truncated at 11.
   const runs = new EpochRuns(12, 0)
   runs.push(13, 3)

@@ -53,7 +53,7 @@ function withDamagedHint(fs: CrashFs): CrashFs {
   return fs
 }
 
-describe('a hint', () => {
+describe('a hard state that is written with isHint', () => {
   it('is acknowledged after one sync, and survives a power failure', async () => {
     const one = await voted()
     const syncs = callsOf(one.fs, 'datasync')
@@ -62,9 +62,12 @@ describe('a hint', () => {
     expect(await loaded(one.crashed())).toEqual([HINT, 1])
   })
 
-  it.each([0, 1])(
-    'does not let a vote of the same sync skip its copy (order %i)',
-    async (order) => {
+  it.each([
+    ['second', 0],
+    ['first', 1],
+  ])(
+    'does not let a vote in the same sync skip the meta file update if the vote comes %s',
+    async (_, order) => {
       const one = await voted()
       const resume = one.stall()
       const before = one.append(1, 1)
@@ -82,10 +85,13 @@ describe('a hint', () => {
   )
 })
 
-describe('the copy of a hint', () => {
-  it.each([50, 86_400_000])(
-    'follows after 50 ms in a log that is never idle, with markerIdleMs %i',
-    async (markerIdleMs) => {
+describe('the meta file copy of a hint (an isHint hard state)', () => {
+  it.each([
+    ['50 ms', 50],
+    ['one day', 86_400_000],
+  ])(
+    'is written after 50 ms even if the log is never idle and markerIdleMs is %s',
+    async (_, markerIdleMs) => {
       const one = await voted({ markerIdleMs })
       await hint(one)
       await one.clock.pass(30)
@@ -96,7 +102,7 @@ describe('the copy of a hint', () => {
     },
   )
 
-  it('is not repeated after a vote has made it', async () => {
+  it('is skipped if a later vote has already updated the meta file', async () => {
     const one = await voted()
     await hint(one)
     await one.write({ hardState: Uint8Array.of(NEXT_VOTE) })
@@ -105,7 +111,7 @@ describe('the copy of a hint', () => {
     expect(syncs).toEqual([])
   })
 
-  it('waits for a slot that is being written, and then follows', async () => {
+  it('is written only after a pending write of the meta file has finished', async () => {
     const one = new Store({ markerIdleMs: 86_400_000 })
     let held = Promise.resolve()
     let slots = 0
@@ -157,7 +163,7 @@ describe('the copy of a hint', () => {
     resume()
   })
 
-  it('is made by a close, which leaves no timer', async () => {
+  it('is written when the storage closes, and no timer remains', async () => {
     const one = await voted()
     await hint(one)
     const fs = await one.closed()
@@ -165,7 +171,7 @@ describe('the copy of a hint', () => {
     expect(await loaded(withDamagedHint(fs))).toEqual([HINT, 1])
   })
 
-  it('is not attempted after a failed sync', async () => {
+  it('is not written after a failed sync', async () => {
     const one = await voted()
     await hint(one)
     failing(one.fs, 'datasync', 'EIO')
@@ -175,7 +181,7 @@ describe('the copy of a hint', () => {
     expect(writes).toEqual([])
   })
 
-  it('leaves the hint intact, wherever the power fails', async () => {
+  it('is written in a way that never loses the hint, at whichever point the power fails', async () => {
     const one = await voted()
     await hint(one)
     const states: CrashFs[] = []
@@ -189,15 +195,15 @@ describe('the copy of a hint', () => {
   })
 })
 
-describe('a damaged hint', () => {
-  it('is replaced by its copy', async () => {
+describe('a damaged hint (an isHint hard state)', () => {
+  it('is restored from its copy in the meta file', async () => {
     const one = await voted()
     await hint(one)
     await one.clock.pass(50)
     expect(await loaded(withDamagedHint(one.crashed()))).toEqual([HINT, 1])
   })
 
-  it('without a copy looks unfinished at the end of the log, and the vote stays', async () => {
+  it('at the end of the log is treated as a torn write if the meta file has no copy of it', async () => {
     const one = await voted()
     await hint(one)
     const { log, storage } = await store({}, withDamagedHint(one.crashed()))
@@ -205,7 +211,7 @@ describe('a damaged hint', () => {
     expect((await log.load()).hardState).toEqual(Uint8Array.of(VOTE))
   })
 
-  it('without a copy prevents the start before later frames, and a salvage keeps the vote', async () => {
+  it('in the middle of the log prevents the startup if the meta file has no copy of it', async () => {
     const one = await voted()
     await hint(one)
     await one.append(2, 2)

@@ -3,7 +3,7 @@ import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it, vi } from 'vitest'
 import { IdleTimer } from '../../src/log/idle-timer.ts'
 
-it('fires once, after the full delay since the last restart', () => {
+it('an idle timer fires once, after the full delay since its last restart', () => {
   const [clock, onIdle] = [new ManualClock(), vi.fn<() => void>()]
   const timer = new IdleTimer(clock, 50, onIdle)
   for (let write = 0; write < 3; write++) {
@@ -16,7 +16,7 @@ it('fires once, after the full delay since the last restart', () => {
   expect(clock.pending).toBe(0)
 })
 
-it('leaves no timer after a cancellation, and can be restarted', () => {
+it('a cancelled idle timer leaves nothing pending, and can be restarted', () => {
   const [clock, onIdle] = [new ManualClock(), vi.fn<() => void>()]
   const timer = new IdleTimer(clock, 50, onIdle)
   timer.restart()

@@ -27,9 +27,12 @@ async function withUnreportedSync() {
 }
 
 it.each([
-  ['a sync that ends within a frame', (events: PipeEvents) => events.durable(8, 8, 0)],
-  ['a full disk for a durable frame', (events: PipeEvents) => events.full(undefined)],
-])('stops the storage and names a bug if the pipe reports %s', async (_, misreport) => {
+  ['a sync that ends in the middle of a frame', (events: PipeEvents) => events.durable(8, 8, 0)],
+  [
+    'a full disk for a frame that is already durable',
+    (events: PipeEvents) => events.full(undefined),
+  ],
+])('the storage stops and reports a bug if its I/O thread reports %s', async (_, misreport) => {
   const { one, events, count, outcome } = await withUnreportedSync()
   expect(() => misreport(events)).toThrow(AssertionError)
   events.durable(count, count, 0)
@@ -42,7 +45,7 @@ it.each([
   await one.storage.close()
 })
 
-it('forbidAssertions fails a test in which an assertion was caught', async () => {
+it('forbidAssertions fails a test even if the assertion error was caught', async () => {
   const { one, events } = await withUnreportedSync()
   const afterTest = forbidAssertions()
   try {

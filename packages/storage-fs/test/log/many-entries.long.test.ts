@@ -8,7 +8,7 @@ import { contextWith, storageOver } from '../support/crash-run.ts'
 
 const COUNT = 131_072
 
-it('reads 4 MiB of empty entries at once', async () => {
+it('a single read can return 131,072 empty entries', async () => {
   const sizes = { segmentBytes: 8 * 2 ** 20, ringBytes: 8 * 2 ** 20 }
   const storage = storageOver(crashFs(), createRandom(1), sizes)
   await storage.open(contextWith(new ManualClock(queueMicrotask)))
@@ -23,7 +23,7 @@ it('reads 4 MiB of empty entries at once', async () => {
   await storage.close()
 })
 
-it('answers as many writes after one sync, of which one has a vote', async () => {
+it('a very large number of concurrent writes, including votes, is acknowledged', async () => {
   const sizes = { segmentBytes: 8 * 2 ** 20, ringBytes: 8 * 2 ** 20 }
   const fs = crashFs()
   fs.tracks = false

@@ -1,5 +1,5 @@
-// More groups than the file `meta` has room for: the votes of the others are in the log alone, and none is ever
-// replaced by an older one.
+// More groups than fit into the meta file. The remaining votes are stored only in the log, and no vote is ever
+// replaced by an older vote.
 import { crashFs } from '@quorate/sim'
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
@@ -42,15 +42,15 @@ function damage(fs: CrashFs, at: number): CrashFs {
   return fs
 }
 
-it('has the last vote of each after a power failure', async () => {
+it('every group’s last vote survives a power failure, even if the meta file cannot hold all votes', async () => {
   await expectVotes(await voted())
 })
 
-it('takes the second copy of a recent vote', async () => {
+it('with many groups, a damaged recent vote is restored from its copy in the meta file', async () => {
   await expectVotes(damage(await voted(), GROUPS.length - 10))
 })
 
-it('refuses a damaged vote that has no second copy', async () => {
+it('with many groups, a damaged vote without a copy in the meta file fails the startup', async () => {
   const opening = opened(damage(await voted(), 0), options)
   await expect(opening).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
 })

@@ -5,7 +5,7 @@ import { ALGORITHM, entry, opened } from '../support/samples.ts'
 
 const [GROUPS, ENTRIES] = [16, 40]
 
-it('the entries of one group do not retain those of the other groups', async () => {
+it('entries that are read for one group do not keep the entries of other groups in memory', async () => {
   const fs = crashFs()
   const storage = await opened(fs, { segmentBytes: 1_048_576 })
   const logs = Array.from({ length: GROUPS }, (_, at) => storage.group(`g${at}`, ALGORITHM))

@@ -1,5 +1,5 @@
-// A write that no start could read back is refused, not acknowledged. The limits of a host let a user ask
-// for commands that are larger than what a record can hold.
+// A write that recovery could not read back must be refused. The limits of a host can be configured to allow
+// commands that are larger than a record.
 import { isQuorateError } from '@quorate/core'
 import type { WriteBatch } from '@quorate/core'
 import { expect, it } from 'vitest'
@@ -19,15 +19,23 @@ const outcome = (write: Promise<void>): Promise<string> =>
   )
 
 it.each([
-  ['an entry', { append: [entry(2, PAYLOAD_BYTES_MAX)] }, 'acknowledged'],
-  ['a longer entry', { append: [entry(2, PAYLOAD_BYTES_MAX + 1)] }, 'LIMIT_EXCEEDED'],
   [
-    'a long hard state',
+    'an entry of the maximum size is acknowledged',
+    { append: [entry(2, PAYLOAD_BYTES_MAX)] },
+    'acknowledged',
+  ],
+  [
+    'an entry above the maximum size is refused',
+    { append: [entry(2, PAYLOAD_BYTES_MAX + 1)] },
+    'LIMIT_EXCEEDED',
+  ],
+  [
+    'a hard state above the maximum size is refused',
     { append: [entry(2, 1)], hardState: new Uint8Array(HARD_STATE_BYTES_MAX + 1) },
     'LIMIT_EXCEEDED',
   ],
 ] satisfies [string, Omit<WriteBatch, 'seq'>, string][])(
-  'keeps what it acknowledged: %s',
+  '%s, and the storage can be reopened afterwards',
   async (_what, batch, expected) => {
     const fs = crashFs()
     fs.tracks = false
@@ -43,7 +51,7 @@ it.each([
   },
 )
 
-it('counts the whole batch, including the first state record of its group', async () => {
+it('the size limit of a new group’s first batch includes the group’s state record', async () => {
   const fs = crashFs()
   fs.tracks = false
   const storage = await opened(fs)
@@ -62,7 +70,7 @@ it('counts the whole batch, including the first state record of its group', asyn
   await storage.close()
 })
 
-it('copies the hard states of other groups to meta beside a large one', () => {
+it('if one hard state is too large for the meta file, the smaller ones are still stored there', () => {
   const hardStates = [3990, 1200, 20, 20].map((bytes, group) => ({
     group,
     position: 0,

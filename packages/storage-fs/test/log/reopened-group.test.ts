@@ -16,7 +16,7 @@ const outcome = (write: Promise<void>): Promise<string> =>
     (error: unknown) => (isQuorateError(error) ? error.code : String(error)),
   )
 
-it('knows of every write that was acknowledged while a vote waited for its copy in meta', async () => {
+it('a reopened group has every write that was acknowledged while a meta file update was pending', async () => {
   const one = await store()
   const { fs, clock, storage, log } = one
   await log.write({ seq: 1, append: [entry(1)] })
@@ -41,7 +41,7 @@ it('knows of every write that was acknowledged while a vote waited for its copy 
   await storage.close()
 })
 
-it('knows of every write that was acknowledged while old segments were waiting for room', async () => {
+it('a reopened group has every write that was acknowledged while garbage collection waited for disk space', async () => {
   const fs = crashFs()
   const clock = new ManualClock(queueMicrotask)
   const storage = await opened(fs, {}, clock)

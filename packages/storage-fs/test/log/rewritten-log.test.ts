@@ -31,30 +31,33 @@ async function used(): Promise<CrashFs> {
 
 it.each([
   ['a salvage', async (fs: CrashFs) => salvage(fs)],
-  ['a collection', collect],
-])('the epochs end with that of the last entry after %s', async (_what, rewrite) => {
-  const fs = await used()
-  await rewrite(fs)
-  const epochs = [
-    { from: 0, epoch: 0 },
-    { from: 1, epoch: 1 },
-    { from: 3, epoch: 4 },
-  ]
-  {
+  ['garbage collection', collect],
+])(
+  'a log reports the epoch of every entry, including the last, after %s',
+  async (_what, rewrite) => {
+    const fs = await used()
+    await rewrite(fs)
+    const epochs = [
+      { from: 0, epoch: 0 },
+      { from: 1, epoch: 1 },
+      { from: 3, epoch: 4 },
+    ]
+    {
+      await using storage = await opened(fs)
+      const log = storage.group('g', ALGORITHM)
+      expect((await log.load()).epochs).toEqual(epochs)
+      await log.write({ seq: 1, append: [at(4, 4)] })
+    }
     await using storage = await opened(fs)
-    const log = storage.group('g', ALGORITHM)
-    expect((await log.load()).epochs).toEqual(epochs)
-    await log.write({ seq: 1, append: [at(4, 4)] })
-  }
-  await using storage = await opened(fs)
-  expect((await storage.group('g', ALGORITHM).load()).epochs).toEqual(epochs)
-})
+    expect((await storage.group('g', ALGORITHM).load()).epochs).toEqual(epochs)
+  },
+)
 
 describe.each([
-  ['a salvage', salvage],
-  ['a cut', (fs: CrashFs) => void repairStoreOn(fs, '/data', 0)],
+  ['salvageStore', salvage],
+  ['repairStore', (fs: CrashFs) => void repairStoreOn(fs, '/data', 0)],
 ])('%s', (_what, repair) => {
-  it('says that groups may be gone, until its file is deleted', async () => {
+  it('makes the storage report mayLackGroups until the "repaired" marker file is deleted', async () => {
     const fs = await used()
     const mayLackGroups = async (): Promise<boolean | undefined> => {
       await using storage = await opened(fs)
@@ -68,7 +71,7 @@ describe.each([
     expect(await mayLackGroups()).toBe(false)
   })
 
-  it('drops no group without saying so, wherever it is interrupted', async () => {
+  it('can be interrupted at any point without losing a group silently', async () => {
     const fs = await used()
     spoil(fs, 'state')
     const states: CrashFs[] = []
@@ -83,7 +86,7 @@ describe.each([
   })
 })
 
-it('a salvage does not bring back a dropped group beside the one that has its id', async () => {
+it('a salvage does not restore a dropped group whose ID has been reused', async () => {
   const fs = await used()
   {
     await using storage = await opened(fs)

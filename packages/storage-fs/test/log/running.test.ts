@@ -34,8 +34,8 @@ import {
 const CHUNK = 262_144
 const indexes = (entries: readonly Entry[]): number[] => entries.map(({ index }) => index)
 
-describe('syncs', () => {
-  it('serve all batches that arrive during the one before, of any group', async () => {
+describe('a sync', () => {
+  it('covers the batches of all groups that arrived during the previous sync', async () => {
     const one = await storeWith(1)
     const other = one.storage.group('h', ALGORITHM)
     const syncs = callsOf(one.fs, 'datasync')
@@ -58,9 +58,9 @@ describe('syncs', () => {
   })
 
   it.each([
-    [1000, []],
-    [1002, [{ syncMs: 1002 }]],
-  ])('of %d ms are measured in seconds, and log %j', async (ms, lines) => {
+    ['no warning if it takes exactly one second', 1000, []],
+    ['a warning if it takes more than one second', 1002, [{ syncMs: 1002 }]],
+  ])('causes %s', async (_, ms, lines) => {
     const one = await store({ ringBytes: 4096 })
     one.pace = () => one.clock.pass(ms / 2)
     await one.write({ append: [entry(1, 8000)] })
@@ -70,21 +70,21 @@ describe('syncs', () => {
   })
 })
 
-describe('the limits of a batch', () => {
+describe('the size limits', () => {
   const MIB = 1_048_576
   const record = (type: number, length: number) => ({ type, payload: { length } }) as RecordDraft
   const three = Array.from({ length: 3 }, () => record(TYPE_ENTRY, 64 * MIB))
 
   it.each([
-    ['an entry', 64 * MIB, 1, (size: number) => [record(TYPE_ENTRY, size)]],
-    ['a hard state', 32 * MIB, 1, (size: number) => [record(TYPE_HARD_STATE, size)]],
+    ['an entry of 64 MiB', 64 * MIB, 1, (size: number) => [record(TYPE_ENTRY, size)]],
+    ['a hard state of 32 MiB', 32 * MIB, 1, (size: number) => [record(TYPE_HARD_STATE, size)]],
     [
-      'a batch',
+      'a batch of 256 MiB',
       256 * MIB,
       8,
       (size: number) => [...three, record(TYPE_ENTRY, size - 192 * MIB - 48 - 4 * 32)],
     ],
-  ])('allow %s of %d bytes and no more', (_, limit, step, records) => {
+  ])('allow %s, but not a larger one', (_, limit, step, records) => {
     checkRecords(records(limit))
     expect(() => checkRecords(records(limit + step))).toThrow(
       expect.objectContaining({ code: 'LIMIT_EXCEEDED', details: { limit, size: limit + step } }),
@@ -95,42 +95,45 @@ describe('the limits of a batch', () => {
 describe('a read', () => {
   const text = ({ index, epoch, payload }: Entry): string => `${index}.${epoch}.${payload.length}`
 
-  it.each([1, 2, 3, 4])('sees pending batches over durable ones, seed %d', async (seed) => {
-    const random = createRandom(seed)
-    const one = await store()
-    const model: Entry[] = []
-    for (let epoch = 1; epoch <= 16; epoch++) {
-      if (epoch === 9) one.stall()
-      const cuts = model.length > 3 && random.below(3) === 0
-      if (cuts) model.length -= 1 + random.below(3)
-      const from = model.length + 1
-      for (let count = random.below(4); count > 0; count--)
-        model.push({ ...entry(model.length + 1, 500 * random.below(4)), epoch })
-      const truncateFrom = cuts ? from : undefined
-      const written = one.write({ truncateFrom, append: model.slice(from - 1) })
-      if (epoch < 9) await written
-      for (let first = 1; first <= model.length; first++) {
-        const last = first + random.below(model.length - first + 1)
-        const bytesMax = 500 * random.below(12) + 1
-        let bytes = 0
-        const expected = model
-          .slice(first - 1, last)
-          .filter(({ payload }, at) => (bytes += payload.length) <= bytesMax || at === 0)
-        expect((await one.log.read({ first, last, bytesMax })).map(text)).toEqual(
-          expected.map(text),
-        )
+  it.each([1, 2, 3, 4])(
+    'returns pending entries instead of the durable entries that they replace (seed %d)',
+    async (seed) => {
+      const random = createRandom(seed)
+      const one = await store()
+      const model: Entry[] = []
+      for (let epoch = 1; epoch <= 16; epoch++) {
+        if (epoch === 9) one.stall()
+        const cuts = model.length > 3 && random.below(3) === 0
+        if (cuts) model.length -= 1 + random.below(3)
+        const from = model.length + 1
+        for (let count = random.below(4); count > 0; count--)
+          model.push({ ...entry(model.length + 1, 500 * random.below(4)), epoch })
+        const truncateFrom = cuts ? from : undefined
+        const written = one.write({ truncateFrom, append: model.slice(from - 1) })
+        if (epoch < 9) await written
+        for (let first = 1; first <= model.length; first++) {
+          const last = first + random.below(model.length - first + 1)
+          const bytesMax = 500 * random.below(12) + 1
+          let bytes = 0
+          const expected = model
+            .slice(first - 1, last)
+            .filter(({ payload }, at) => (bytes += payload.length) <= bytesMax || at === 0)
+          expect((await one.log.read({ first, last, bytesMax })).map(text)).toEqual(
+            expected.map(text),
+          )
+        }
+        const beyond = one.log.read({ first: 1, last: model.length + 1, bytesMax: 0 })
+        await expect(beyond).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
       }
-      const beyond = one.log.read({ first: 1, last: model.length + 1, bytesMax: 0 })
-      await expect(beyond).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
-    }
-  })
+    },
+  )
 
   it.each([
-    [1799, [2]],
-    [1800, [2, 3]],
-    [2699, [2, 3]],
-    [2700, [2, 3, 4]],
-  ])('of %d bytes, and a tail of as many, end at the limit', async (bytesMax, expected) => {
+    ['one entry if bytesMax is one byte too small for two', 1799, [2]],
+    ['two entries if they fit into bytesMax exactly', 1800, [2, 3]],
+    ['two entries if bytesMax is one byte too small for three', 2699, [2, 3]],
+    ['three entries if they fit into bytesMax exactly', 2700, [2, 3, 4]],
+  ])('returns %s', async (_, bytesMax, expected) => {
     const one = await storeWith(3)
     one.stall()
     void one.append(4, 4)
@@ -139,7 +142,7 @@ describe('a read', () => {
     expect(indexes(tail)).toEqual([1, 2, 3].slice(-expected.length))
   })
 
-  it('refuses entries that only the older snapshot needs, and a reversed range', async () => {
+  it('of compacted entries fails with COMPACTED, even if the entries are still on disk', async () => {
     const one = await storeWith(6)
     await one.write({ snapshot: await snapshotAt(one.log, 2), compactTo: 2 })
     await one.write({ snapshot: await snapshotAt(one.log, 4), compactTo: 4 })
@@ -155,14 +158,14 @@ describe('a read', () => {
     ['is damaged', (fs) => damage(fs, 'entry', 3)],
     ['cannot be read', (fs) => failing(fs, 'read', 'EIO')],
     [
-      'has the bytes of another one',
+      'has been overwritten with the bytes of another entry',
       (fs) => {
         const at = 4096 + 48 + FRAME_BYTES
         const second = contentOf(fs, FIRST_SEGMENT).subarray(at, at + FRAME_BYTES)
         overwrite(fs, FIRST_SEGMENT, second, at + FRAME_BYTES)
       },
     ],
-  ])('reports an entry that %s as faulty until it is replaced', async (_, change) => {
+  ])('reports an entry as faulty if the entry %s', async (_, change) => {
     const one = await storeWith(5)
     const read = (first: number) => one.log.read({ first, last: 5, bytesMax: 1e6 })
     change(one.fs)
@@ -176,7 +179,7 @@ describe('a read', () => {
     expect([one.storage.faults, one.watch.last('quorate_storage_faulty_entries')]).toEqual([[], 0])
   })
 
-  it('at a load ends the tail before damage that is newer than the start', async () => {
+  it('through load() reports a newly damaged entry as faulty, and returns only the entries after it', async () => {
     const one = await store({ onDamage: 'repair' }, await (await storeWith(5)).closed())
     damage(one.fs, 'entry', 3)
     const { tail, faulty, lastIndex } = await one.log.load()
@@ -184,7 +187,7 @@ describe('a read', () => {
   })
 })
 
-describe('the second copy of votes', () => {
+describe('the list of vote copies in the meta file', () => {
   function copies(one: Store): number[] {
     const slot = readMeta(one.crashed().open('/data/meta', 'r'))
     return slot?.hardStates.map(({ bytes }) => bytes[0]!) ?? []
@@ -196,7 +199,7 @@ describe('the second copy of votes', () => {
     await log.close()
   }
 
-  it('has the newest first, also after a restart, and none of a dropped group', async () => {
+  it('has the newest vote first, also after a restart, and omits dropped groups', async () => {
     const one = await store()
     for (const group of [1, 2, 3, 4, 2]) await vote(one, group)
     expect(copies(one)).toEqual([2, 4, 3, 1])
@@ -206,7 +209,7 @@ describe('the second copy of votes', () => {
     expect(copies(await store({}, one.crashed()))).toEqual([2, 4, 1])
   })
 
-  it('has room for fifty groups, and puts those of more than 512 bytes last', async () => {
+  it('has space for fifty groups', async () => {
     const one = await store()
     for (const [group, bytes] of [1, 512, 513].entries()) await vote(one, group, bytes)
     expect(copies(one)).toEqual([1, 0, 2])
@@ -214,7 +217,7 @@ describe('the second copy of votes', () => {
     expect(copies(one).slice(0, 50)).toEqual(Array.from({ length: 50 }, (_, at) => 52 - at))
   })
 
-  it('is durable before each vote is acknowledged, and later batches wait for that', async () => {
+  it('is durable before a vote or any later batch is acknowledged', async () => {
     const one = await store()
     const answers: string[] = []
     const writes: Promise<unknown>[] = []
@@ -240,16 +243,16 @@ describe('a snapshot', () => {
   }
 
   it.each<[string, string, (one: Store, path: string, abort: () => void) => unknown]>([
-    ['an abort', 'ABORTED', (_one, _path, abort) => abort()],
-    ['a close', 'CLOSED', ({ log }) => log.close()],
+    ['an abort signal', 'ABORTED', (_one, _path, abort) => abort()],
+    ['a closed log', 'CLOSED', ({ log }) => log.close()],
     ['damage', 'STORAGE_CORRUPT', ({ fs }, path) => flipIn(fs, path, CHUNK + 1000)],
-    ['an error of the disk', 'STORAGE_FAILED', ({ fs }) => failing(fs, 'read', 'EIO')],
+    ['a disk error', 'STORAGE_FAILED', ({ fs }) => failing(fs, 'read', 'EIO')],
     [
-      'a chunk in the place of another',
+      'a misplaced chunk',
       'STORAGE_CORRUPT',
       ({ fs }, path) => overwrite(fs, path, contentOf(fs, path).slice(64, CHUNK + 72), CHUNK + 72),
     ],
-  ])('is read up to %s, which gives %s and closes the file', async (_, code, change) => {
+  ])('read that encounters %s fails with %s', async (_, code, change) => {
     const { one, id, path } = await taken()
     const { openFiles } = one.fs
     const controller = new AbortController()
@@ -260,7 +263,7 @@ describe('a snapshot', () => {
     expect(one.fs.openFiles).toBe(openFiles)
   })
 
-  it('that the system cannot open or list gives STORAGE_FAILED', async () => {
+  it('operation fails with STORAGE_FAILED if the file or its directory is unreadable', async () => {
     const one = await storeWith(1)
     const snapshot = await snapshotAt(one.log, 1)
     const failed = { code: 'STORAGE_FAILED', cause: { code: 'EIO' } }
@@ -274,7 +277,7 @@ describe('a snapshot', () => {
     expect(await snapshotAt(one.log, 1)).toEqual(snapshot)
   })
 
-  it('is read from offsets around the end of a chunk, and closed by a reader that stops', async () => {
+  it('can be read from any offset around a chunk boundary', async () => {
     const { one, id } = await taken()
     const { openFiles } = one.fs
     const lengths: number[] = []
@@ -287,7 +290,7 @@ describe('a snapshot', () => {
     expect([lengths, one.fs.openFiles]).toEqual([[1, CHUNK, CHUNK - 1, 1], openFiles])
   })
 
-  it('refuses an ID that is a path, and the file of another group', async () => {
+  it('cannot be read through a path-like ID or from another group’s file', async () => {
     const { one, id, path } = await taken()
     const other = one.storage.group('h', ALGORITHM)
     await other.write({ seq: 1, append: [] })
@@ -300,7 +303,7 @@ describe('a snapshot', () => {
     await expect(first(id)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
   })
 
-  it('is resumed before the first damaged chunk, and only if it has an id', async () => {
+  it('transfer resumes at the first damaged chunk of the partial file', async () => {
     const { log, fs } = await storeWith(1)
     const own = await log.snapshotWriter(position)
     await own.write(new Uint8Array(9))
@@ -317,7 +320,7 @@ describe('a snapshot', () => {
     expect((await log.snapshotWriter({ ...position, id: 'x' })).offset).toBe(0)
   })
 
-  it('that two batches record keeps the previous snapshot as the fallback', async () => {
+  it('that is recorded in the log twice keeps the previous snapshot as its fallback', async () => {
     const one = await storeWith(6)
     const older = await snapshotAt(one.log, 2)
     await one.write({ snapshot: older, compactTo: 2 })
@@ -335,7 +338,7 @@ describe('a snapshot', () => {
     expect((await store({}, next.crashed())).storage.fallbacks).toEqual([])
   })
 
-  it('is replaced by one that needs a damaged entry only with "repair"', async () => {
+  it('cannot be the fallback if recovery from it needs a damaged entry, unless onDamage is "repair"', async () => {
     const one = await storeWith(6)
     await one.write({ snapshot: await snapshotAt(one.log, 2), compactTo: 2 })
     const snapshot = await snapshotAt(one.log, 5)
@@ -350,17 +353,17 @@ describe('a snapshot', () => {
 })
 
 describe('old segments', () => {
-  it('are not rewritten while all of them are needed', async () => {
+  it('are not rewritten while all their entries are still needed', async () => {
     const one = await storeWith(60)
     await one.clock.pass(5000)
     expect(one.watch.sum('quorate_storage_written_bytes_total')).toBe(48 + 60 * FRAME_BYTES)
   })
 
-  it.each(['a compaction', 'a drop'])(
-    'are removed after %s without a further write',
+  it.each(['their entries are compacted', 'their group is dropped'])(
+    'are removed after %s, even if no further write follows',
     async (what) => {
       const one = await storeWith(40)
-      if (what === 'a drop') await one.log.close().then(() => one.storage.drop('g'))
+      if (what === 'their group is dropped') await one.log.close().then(() => one.storage.drop('g'))
       else await one.write({ snapshot: await snapshotAt(one.log, 40), compactTo: 40 })
       const { openFiles } = one.fs
       await one.clock.pass(50)
@@ -369,7 +372,7 @@ describe('old segments', () => {
     },
   )
 
-  it('stay from a damaged entry on, until its group has replaced it', async () => {
+  it('are not removed while they contain a damaged entry that its group has not yet replaced', async () => {
     const one = await store()
     const quiet = one.storage.group('quiet', ALGORITHM)
     const moved: Entry = { ...entry(100, 9), index: 1, epoch: 3, kind: 'membership' }
@@ -396,8 +399,8 @@ describe('old segments', () => {
   })
 })
 
-describe('free space', () => {
-  it('is measured a second after a write, with one warning each time that it gets low', async () => {
+describe('free disk space:', () => {
+  it('the storage warns once each time the space falls below lowWaterBytes', async () => {
     const one = await storeWith(1, { lowWaterBytes: 50_000 })
     const lows: boolean[] = []
     const after = async (ms: number, freeBytes: number): Promise<void> => {
@@ -418,14 +421,14 @@ describe('free space', () => {
     ])
   })
 
-  it('is measured with each new segment', async () => {
+  it('the storage measures the space whenever a new segment starts', async () => {
     const one = await storeWith(12, { lowWaterBytes: 50_000 })
     one.fs.freeBytes = 40_000
     await one.append(13, 13)
     expect(one.storage.spaceLow).toBe(true)
   })
 
-  it('that cannot be measured is logged, and stops nothing', async () => {
+  it('if the space cannot be measured, the storage logs a warning and continues to write', async () => {
     const one = await storeWith(1)
     failing(one.fs, 'statfs', 'EIO')
     await one.clock.pass(1000)
@@ -435,7 +438,7 @@ describe('free space', () => {
   })
 
   it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])(
-    '%s is logged once, and writes continue later',
+    'if writes repeatedly fail with %s, the storage logs only one error',
     async (code) => {
       const one = await storeWith(1)
       failing(one.fs, 'writev', code, /spare/)
@@ -452,7 +455,7 @@ describe('free space', () => {
     },
   )
 
-  it('in a quota is known by the number of its error', async () => {
+  it('the space counts as exhausted if a call fails with the numeric errno of EDQUOT', async () => {
     const one = await storeWith(1)
     one.fs.hook = ({ name }) => {
       if (name === 'open')
@@ -463,7 +466,7 @@ describe('free space', () => {
     })
   })
 
-  it('that runs out at the first batch of a group leaves no group', async () => {
+  it('a group is not created if the disk is full during its first write', async () => {
     const one = await store()
     failing(one.fs, 'writev', 'ENOSPC', /spare/)
     const batch = { seq: 1, append: [entry(1, 20_000)] }
@@ -475,7 +478,7 @@ describe('free space', () => {
     expect(storage.groups()).toEqual([{ id: 'g', algorithm: ALGORITHM }])
   })
 
-  it('for a vote comes from the ballast, or else the write is retried each second', async () => {
+  it('if the disk is too full for a vote, the storage deletes the ballast file and tries again', async () => {
     const one = await storeWith(1, { ballastBytes: 1000, lowWaterBytes: 1e6 })
     one.fs.freeBytes = 0
     failing(one.fs, 'writev', 'ENOSPC', /meta$/)
@@ -491,7 +494,7 @@ describe('free space', () => {
     expect(isDone).toBe(true)
   })
 
-  it('is not used up by an unfinished ballast, which is created again', async () => {
+  it('if creating the ballast file fails, the storage removes the partial file and tries again later', async () => {
     const { fs } = await storeWith(0)
     fs.endProcess()
     failing(fs, 'sync', 'EIO', /ballast/)
@@ -510,7 +513,7 @@ describe('the scrubber', () => {
   const places = (one: Store): unknown[] =>
     one.logged('error', /log is damaged/).map(({ position }) => position)
 
-  it('finds damage that is newer than its first round, in all entries and segments', async () => {
+  it('finds damage that appears after its first pass, in any entry and segment', async () => {
     const one = await storeWith(30, scrubbing)
     await one.clock.pass(10_000)
     const positions = [3, 4, 12, 13].map((index) => damage(one.fs, 'entry', index) - 48)
@@ -525,11 +528,19 @@ describe('the scrubber', () => {
   })
 
   it.each<[string, number[], (fs: CrashFs) => unknown]>([
-    ['a damaged header of a segment', [0], (fs) => flipIn(fs, FIRST_SEGMENT, 20)],
-    ['a missing segment', [0], (fs) => fs.unlink(FIRST_SEGMENT)],
-    ['EIO of an open', [0], (fs) => failing(fs, 'open', 'EIO', /1\.seg/)],
-    ['a lack of descriptors', [], (fs) => failing(fs, 'open', 'EMFILE')],
-  ])('reports %s at the positions %j', async (_, expected, change) => {
+    ['reports a corrupt segment header as damage', [0], (fs) => flipIn(fs, FIRST_SEGMENT, 20)],
+    ['reports a missing segment as damage', [0], (fs) => fs.unlink(FIRST_SEGMENT)],
+    [
+      'reports damage if opening a segment fails with EIO',
+      [0],
+      (fs) => failing(fs, 'open', 'EIO', /1\.seg/),
+    ],
+    [
+      'reports no damage if the process runs out of file descriptors',
+      [],
+      (fs) => failing(fs, 'open', 'EMFILE'),
+    ],
+  ])('%s', async (_, expected, change) => {
     const one = await storeWith(14, scrubbing)
     change(one.fs)
     await one.clock.pass(10_000)
@@ -547,7 +558,7 @@ describe('the scrubber', () => {
     expect(one.storage.faults).toEqual([{ group: 'g', first: 1, last: 1 }])
   })
 
-  it('closes a file that it has not read to its end', async () => {
+  it('closes a partly read file when the storage closes', async () => {
     const one = await storeWith(1, scrubbing)
     await one.write({ snapshot: await snapshotAt(one.log, 1, CHUNK + 1) })
     await one.clock.pass(1000)

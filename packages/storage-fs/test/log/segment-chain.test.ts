@@ -1,9 +1,9 @@
-// A segment of the largest size, on a file that has only a size.
+// Preallocation of a segment of the maximum size, on a fake file that stores only its size.
 import { expect, it } from 'vitest'
 import { SEGMENT_BYTES_MAX } from '../../src/format/layout.ts'
 import { SegmentChain } from '../../src/log/segment-chain.ts'
 
-it('restores no room beyond what a start reads of a segment', () => {
+it('restoring the preallocated space of a segment does not grow it beyond the maximum segment size', () => {
   const offset = SEGMENT_BYTES_MAX - 1000
   let size = offset
   const file = {

@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterEach(() => void vi.restoreAllMocks())
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
-it('writes and counts each frame once through a small ring', async () => {
+it('the writer thread writes and counts each frame once, even with a small ring buffer', async () => {
   await using storage = fsStorage(relative(process.cwd(), directory), { segmentBytes: 65_536 })
   expect(storage.directory).toBe(directory)
   await storage.open(contextWith(new ManualClock(queueMicrotask)))
@@ -46,7 +46,7 @@ it('writes and counts each frame once through a small ring', async () => {
   expect(watch.sum('quorate_storage_sync_seconds')).toBeGreaterThan(0)
 })
 
-it('reserves no bytes of the ring that are in use, and uses released ones again', () => {
+it('the ring buffer never reserves bytes that are in use, and reuses released bytes', () => {
   const draw = createRandom(1)
   const space = new RingSpace(64)
   const used: { offset: number; end: number; count: number }[] = []
@@ -68,7 +68,7 @@ it('reserves no bytes of the ring that are in use, and uses released ones again'
   expect(wrong).toEqual([])
 })
 
-it('starts again at the beginning of an empty ring, and writes nothing after a failure', async () => {
+it('the I/O thread reuses the ring buffer from offset 0 once the buffer is empty', async () => {
   const pipe = workerPipe(64)
   const path = join(root, 'ring')
   const [file, readOnly] = [nodeFs.open(path, 'wx+'), nodeFs.open(path, 'r')]
@@ -100,7 +100,7 @@ it('starts again at the beginning of an empty ring, and writes nothing after a f
   expect([[...readFileSync(path)], offsets, pipe.durableCount]).toEqual([expected, [0, 32], 80])
 })
 
-it('ends an empty job in the next turn of the event loop', async () => {
+it('the I/O thread completes an empty background job in the next event loop turn', async () => {
   const pipe = workerPipe(4096)
   onTestFinished(() => pipe.close())
   const order: string[] = []
@@ -114,7 +114,7 @@ it('ends an empty job in the next turn of the event loop', async () => {
   expect(order).toEqual(['before', 'job', 'after'])
 })
 
-it('runs the steps of a job in another thread, up to the first that fails', async () => {
+it('the I/O thread runs the steps of a job in order, and stops at the first failure', async () => {
   const pipe = workerPipe(4096)
   const [path, moved] = [join(root, 'file'), join(root, 'moved')]
   const file = nodeFs.open(path, 'wx+')
@@ -142,7 +142,7 @@ describe.each<[string, (path: string) => Promise<unknown>]>([
   ['repairStore', (path) => repairStore(path, { truncateAt: 0 })],
   ['salvageStore', (path) => salvageStore(path, { dryRun: false })],
 ])('%s', (name, run) => {
-  it('refuses a directory that is locked, and a path that is no directory', async () => {
+  it('refuses a locked directory, and a path that is not a directory', async () => {
     const unlock = await nodeFs.lock(join(directory, 'LOCK'))
     onTestFinished(() => unlock?.())
     await expect(run(directory)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
@@ -152,7 +152,7 @@ describe.each<[string, (path: string) => Promise<unknown>]>([
     await expect(run(path)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   })
 
-  it('leaves a directory without a store empty', async () => {
+  it('creates no files in a directory that has no store', async () => {
     const path = join(root, `${name}-empty`)
     mkdirSync(path)
     const code = await run(path).catch((error: { code: string }) => error.code)
@@ -183,7 +183,7 @@ describe.each<[string, (path: string) => Promise<unknown>]>([
   })
 })
 
-it('dumpStore passes an error of its callback on as it is', async () => {
+it('dumpStore rethrows an error of its callback unchanged', async () => {
   const error = failure('EPIPE')
   const visit = (): void => {
     throw error

@@ -19,7 +19,7 @@ const HEAD = `// The program of the thread that writes, as the text that a worke
 /** The program of the thread. */
 export const writerProgram: string = `
 
-it('is what writer-thread.ts says', () => {
+it('the embedded source of the writer thread matches writer-thread.ts', () => {
   const program = programOf(readFileSync(join(source, 'writer-thread.ts'), 'utf8'))
   const quoted = program.replaceAll('\\', '\\\\').replaceAll('`', '\\`').replaceAll('${', '\\${')
   const text = `${HEAD}\`${quoted}\`\n`

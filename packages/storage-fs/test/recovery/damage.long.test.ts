@@ -109,7 +109,7 @@ describe('a log of 64 KiB', () => {
     expect(read(healthy.afterCrash([]))).toBe('same')
   })
 
-  it('notices every flipped bit: of the header, of every frame, and of what follows', () => {
+  it('detects a flip of any bit in its segment file', () => {
     const fs = healthy.afterCrash([])
     let flips = 0
     recovered(fs, (log) => {
@@ -141,7 +141,7 @@ describe('a log of 64 KiB', () => {
     expect(flips).toBe(LOG_BYTES * 8)
   })
 
-  it('refuses to open, or loses nothing, whichever bit is flipped', () => {
+  it('either refuses to open or loses nothing, whichever bit is flipped', () => {
     const bytes = bytesOf(healthy, LOG)
     const outcomes: string[] = []
     for (let at = 0; at < bytes.length; at++) {
@@ -158,7 +158,7 @@ describe('a log of 64 KiB', () => {
     expect(refused).toBeGreaterThan(same)
   })
 
-  it('refuses to open, or loses nothing, when a sector is zeroed, swapped, repeated or stale', () => {
+  it('either refuses to open or loses nothing when a sector is zeroed, swapped, repeated or stale', () => {
     const bytes = bytesOf(healthy, LOG)
     const stale = bytesOf(older, LOG)
     const outcomes: string[] = []
@@ -176,7 +176,7 @@ describe('a log of 64 KiB', () => {
     expect(tally(outcomes).refused).toBeGreaterThan(outcomes.length / 2)
   })
 
-  it('refuses to open, or loses nothing, when it is cut off', () => {
+  it('either refuses to open or loses nothing, wherever its file is truncated', () => {
     const outcomes: string[] = []
     for (let size = 0; size < LOG_BYTES; size += ALL ? 1 : 61) {
       const fs = healthy.afterCrash([])
@@ -197,7 +197,7 @@ describe('a log of 64 KiB', () => {
     }
   })
 
-  it('does without one slot of the meta file, whichever bit of it is flipped', () => {
+  it('opens with all its data if any single bit of the meta file is flipped', () => {
     const bytes = bytesOf(healthy, '/data/meta')
     const outcomes: string[] = []
     for (let at = 0; at < bytes.length; at += ALL ? 1 : 5) {
@@ -209,13 +209,13 @@ describe('a log of 64 KiB', () => {
     expect(tally(outcomes).refused).toBe(0)
   })
 
-  it('survives the loss of either slot of the meta file, and refuses without both', () => {
+  it('survives the loss of either slot of the meta file, but refuses to open without both', () => {
     expect(outcome('/data/meta', 0, new Uint8Array(4096))).toBe('same')
     expect(outcome('/data/meta', 4096, new Uint8Array(4096))).toBe('same')
     expect(outcome('/data/meta', 0, new Uint8Array(8192))).toBe('refused')
   })
 
-  it('takes the second copy of a hard state that is damaged', () => {
+  it('restores a damaged hard state from its copy in the meta file', () => {
     const seen: string[] = []
     recovered(healthy.afterCrash([]), ({ segments }) => {
       const segment = segmentReader()(segments[0]!)
@@ -230,8 +230,8 @@ describe('a log of 64 KiB', () => {
   })
 })
 
-describe('a log whose process has ended', () => {
-  it('is refused where its last segment is missing', async () => {
+describe('the log of a killed process', () => {
+  it('refuses to open if its last segment is missing', async () => {
     const fs = crashFs()
     const storage = storageOver(fs, createRandom(3))
     await storage.open(contextWith(new ManualClock(queueMicrotask)))
@@ -247,7 +247,7 @@ describe('a log whose process has ended', () => {
     expect(() => recovered(ended, recoveredText)).toThrow(/the segment that follows is missing/)
   })
 
-  it('uses a later frame as the only evidence that a damaged frame was durable', async () => {
+  it('refuses to open if any frame but the last is zeroed', async () => {
     const fs = crashFs()
     const storage = storageOver(fs, createRandom(3), { segmentBytes: LOG_BYTES })
     await storage.open(contextWith(new ManualClock(queueMicrotask)))

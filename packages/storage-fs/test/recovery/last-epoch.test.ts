@@ -45,13 +45,13 @@ async function load(fs: CrashFs): Promise<DurableState> {
   return state
 }
 
-it('knows the epoch of a last entry whose payload is damaged', async () => {
+it('the storage knows the epoch of a last entry whose payload is damaged', async () => {
   const state = await load(await damagedStore())
   expect(state).toMatchObject({ faulty: [{ first: 2, last: 2 }], lastEpochKnown: true })
   expect(state.epochs.at(-1)).toEqual({ from: 2, epoch: 3 })
 })
 
-it('does not know the epoch of a last entry that a repair has recorded as lost', async () => {
+it('the epoch of the last entry is unknown after a salvage marks that entry as lost', async () => {
   const fs = await damagedStore()
   salvageStoreOn(fs, DIRECTORY, { dryRun: false })
   const state = await load(fs)

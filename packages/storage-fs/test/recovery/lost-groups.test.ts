@@ -32,7 +32,7 @@ async function withoutFirst(drop: 'never' | 'in the first' | 'in the second'): P
   return disk
 }
 
-it('a group that is gone with the oldest segment is reported, until a salvage', async () => {
+it('the storage refuses to start if a whole group was lost with the oldest segment', async () => {
   const fs = await withoutFirst('never')
   await expect(opened(fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
   expect(verifyStoreOn(fs, DIRECTORY).findings).toMatchObject([{ kind: 'damage' }])
@@ -43,7 +43,7 @@ it('a group that is gone with the oldest segment is reported, until a salvage', 
 })
 
 it.each(['in the first', 'in the second'] as const)(
-  'a group that was dropped %s segment is not missed',
+  'if the first segment is missing, a group whose drop was recorded %s segment is not reported as lost',
   async (drop) => {
     const fs = await withoutFirst(drop)
     expect(salvageStoreOn(fs, DIRECTORY, { dryRun: true }).namelessGroups).toBe(0)

@@ -1,4 +1,4 @@
-// Records that contradict what the log said before.
+// Replay of log records that contradict earlier records, or whose earlier records are gone.
 import { crashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { RECORD_HEADER_BYTES, TYPE_COPY, TYPE_ENTRY } from '../../src/format/layout.ts'
@@ -7,7 +7,7 @@ import { Groups, applyRecord } from '../../src/recovery/replay.ts'
 import { ALGORITHM, entry, opened, settled, snapshotAt, workOn } from '../support/samples.ts'
 import { damage, store, storeWith } from '../support/stores.ts'
 
-it('ignores a damaged copy of an entry that the log no longer has', () => {
+it('replay ignores a damaged copy of an entry that the log no longer has', () => {
   const groups = new Groups()
   const record = { kind: 0, flags: 0, group: 1, epoch: 1, payloadBytes: 0, payloadCrc: 0, at: 0 }
   const bytes = new Uint8Array(RECORD_HEADER_BYTES)
@@ -20,7 +20,7 @@ it('ignores a damaged copy of an entry that the log no longer has', () => {
   expect([table.isFaulty(1), table.position(1)]).toEqual([true, 200])
 })
 
-it('finds entries of a salvaged log whose first segment, with the state of their group, is gone', () => {
+it('replay keeps salvaged entries that precede their group’s first remaining state record', () => {
   const image = new GroupImage(1)
   for (const index of [5, 6]) image.place(index, 2, 0, 10, 100 * index)
   expect(image.append(7, 3, 0, 10, 700)).toBe(true)
@@ -40,7 +40,7 @@ it('finds entries of a salvaged log whose first segment, with the state of their
   ])
 })
 
-it('installs a snapshot that ends before the first entry of the oldest segment', async () => {
+it('recovery replays the installation of a snapshot that is older than the oldest remaining segment', async () => {
   const fs = crashFs()
   const storage = await opened(fs)
   // Until the next segment is ready, the end of this one takes no entries.
@@ -65,12 +65,12 @@ it('installs a snapshot that ends before the first entry of the oldest segment',
 })
 
 it.each([
-  { index: 5, compactTo: undefined, firstIndex: 6 },
-  { index: 7, compactTo: undefined, firstIndex: 8 },
-  { index: 7, compactTo: 6, firstIndex: 7 },
+  ['has the same index', { index: 5, compactTo: undefined, firstIndex: 6 }],
+  ['has a higher index', { index: 7, compactTo: undefined, firstIndex: 8 }],
+  ['also compacts the log', { index: 7, compactTo: 6, firstIndex: 7 }],
 ])(
-  'begins after a known epoch if the record of an installed snapshot is damaged: $index, $compactTo',
-  async ({ index, compactTo, firstIndex }) => {
+  'recovery finds the log’s starting epoch despite a damaged snapshot record, if the next snapshot %s',
+  async (_, { index, compactTo, firstIndex }) => {
     const host = await storeWith(1)
     await host.write({ snapshot: await snapshotAt(host.log, 5), compactTo: 5 })
     await host.append(6, 8)

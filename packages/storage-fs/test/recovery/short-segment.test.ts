@@ -14,15 +14,15 @@ async function shortened() {
   return fs
 }
 
-it('is refused as damage', async () => {
+it('the storage refuses to start if a finished segment file has been truncated', async () => {
   await expect(store({}, await shortened())).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
 })
 
-it('is reported by verifyStore', async () => {
+it('verifyStore reports a finished segment file that has been truncated', async () => {
   expect(verifyStoreOn(await shortened(), '/data').findings).not.toEqual([])
 })
 
-it('is salvaged', async () => {
+it('a salvage marks the missing entries of a truncated segment file as faulty, and keeps later entries', async () => {
   const fs = await shortened()
   expect(salvageStoreOn(fs, '/data', { dryRun: false }).groups).toMatchObject([
     { lastIndex: 30, faulty: [{ first: 5, last: 12 }] },
@@ -30,7 +30,7 @@ it('is salvaged', async () => {
   expect((await (await store({ onDamage: 'repair' }, fs)).log.load()).lastIndex).toBe(30)
 })
 
-it('is cut', async () => {
+it('repairStore lets the store open again by ending the log inside a truncated segment file', async () => {
   const fs = await shortened()
   repairStoreOn(fs, '/data', 4000)
   expect((await (await store({}, fs)).log.load()).lastIndex).toBe(4)

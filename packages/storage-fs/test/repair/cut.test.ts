@@ -42,7 +42,7 @@ function contentOf(fs: CrashFs, path: string): number {
   return crc32c(bytes)
 }
 
-it('opens a store whose last segment is missing, cut where verify says', async () => {
+it('a store that lacks its last segment opens after truncation at the position that verifyStore reports', async () => {
   const fs = await filled()
   fs.unlink('/data/log/0000000004.seg')
   const [finding] = verifyStoreOn(fs, '/data').findings
@@ -50,7 +50,7 @@ it('opens a store whose last segment is missing, cut where verify says', async (
   expect(await lastIndexOf(fs)).toBe(36)
 })
 
-it('keeps the files as they were, also where it is made twice', async () => {
+it('truncation keeps the original segments as .broken files, even if it is run twice', async () => {
   const fs = await filled()
   const names = ['0000000003.seg', '0000000004.seg']
   const originals = names.map((name) => contentOf(fs, `/data/log/${name}`))
@@ -62,7 +62,7 @@ it('keeps the files as they were, also where it is made twice', async () => {
   expect(fs.openFiles).toBe(0)
 })
 
-it('can be made again after a crash', async () => {
+it('a truncation that a crash has interrupted can be run again', async () => {
   const fs = await filled()
   const whole = fs.afterCrash([])
   repairStoreOn(whole, '/data', 26_000)
@@ -87,7 +87,7 @@ function expectRefusal(fs: CrashFs): void {
   expect([fs.signature(), fs.openFiles]).toEqual([before, 0])
 }
 
-it('is refused at an entry that a salvage has recorded as lost: sound groups follow it', async () => {
+it('truncation is refused at an entry that a salvage has marked as lost', async () => {
   const host = await storeWith(1)
   await host.storage.group('other', ALGORITHM).write({ seq: 1, append: [entry(1)] })
   const fs = await (await host.append(2, 5)).closed()
@@ -96,7 +96,7 @@ it('is refused at an entry that a salvage has recorded as lost: sound groups fol
   expectRefusal(fs)
 })
 
-it('is refused before the only record that names a group', async () => {
+it('truncation is refused if it would remove the only record with the name of a group', async () => {
   const host = await store()
   await workOn(host.log, 44)
   const fs = await host.closed()
@@ -108,7 +108,7 @@ it('is refused before the only record that names a group', async () => {
   expectRefusal(fs)
 })
 
-it('is made after earlier damage, which a salvage can then repair', async () => {
+it('truncation succeeds even if the log is also damaged before the truncation point', async () => {
   const fs = await filled()
   const position = positionOf(fs, 'entry', 30)
   flip(fs, positionOf(fs, 'entry', 5))
@@ -117,7 +117,7 @@ it('is made after earlier damage, which a salvage can then repair', async () => 
   expect(groups).toMatchObject([{ lastIndex: 29, faulty: [{ first: 5, last: 5 }] }])
 })
 
-it('shows damage that was replaced behind it, which a second cut removes', async () => {
+it('a second truncation removes older damage that the first truncation has exposed', async () => {
   const host = await store()
   for (let index = 1; index <= 40; index++) {
     const hardState = index % 20 === 0 ? Uint8Array.of(index) : undefined
@@ -133,16 +133,22 @@ it('shows damage that was replaced behind it, which a second cut removes', async
   expect(await lastIndexOf(fs)).toBe(19)
 })
 
-it.each([false, true])('keeps the hard state from before a cut (salvage: %s)', async (salvages) => {
-  const host = await store()
-  // The hard state stands for a commit index.
-  for (let index = 1; index <= 40; index++)
-    await host.write({ append: [entry(index)], hardState: Uint8Array.of(index) })
-  const fs = await host.closed()
-  const position = positionOf(fs, 'entry', 30)
-  if (salvages) flip(fs, positionOf(fs, 'entry', 5))
-  repairStoreOn(fs, '/data', position)
-  if (salvages) salvageStoreOn(fs, '/data', { dryRun: false })
-  const { lastIndex, hardState } = await (await store({ onDamage: 'repair' }, fs)).log.load()
-  expect([lastIndex, hardState?.[0]]).toEqual([29, 29])
-})
+it.each([
+  ['in an undamaged log', false],
+  ['even if earlier damage requires a salvage afterwards', true],
+])(
+  'truncation restores the last hard state before the truncation point %s',
+  async (_, salvages) => {
+    const host = await store()
+    // The hard state stands for a commit index.
+    for (let index = 1; index <= 40; index++)
+      await host.write({ append: [entry(index)], hardState: Uint8Array.of(index) })
+    const fs = await host.closed()
+    const position = positionOf(fs, 'entry', 30)
+    if (salvages) flip(fs, positionOf(fs, 'entry', 5))
+    repairStoreOn(fs, '/data', position)
+    if (salvages) salvageStoreOn(fs, '/data', { dryRun: false })
+    const { lastIndex, hardState } = await (await store({ onDamage: 'repair' }, fs)).log.load()
+    expect([lastIndex, hardState?.[0]]).toEqual([29, 29])
+  },
+)

@@ -37,14 +37,14 @@ async function entries(): Promise<DumpedRecord[]> {
   return records.filter(({ type }) => type === 'entry')
 }
 
-it('refuses a store that a process has open', async () => {
+it('verifyStore refuses a store that a process has open', async () => {
   const storage = fsStorage(directory)
   await storage.open(context)
   await expect(verifyStore(directory)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
   await storage.close()
 })
 
-it('takes no lock if locking is disabled', async () => {
+it('the verify, dump, salvage and repair tools take no lock if locking is disabled', async () => {
   rmSync(join(directory, 'LOCK'))
   // No lock can be taken here, as on a network file system without the program that locks files.
   mkdirSync(join(directory, 'LOCK'))
@@ -56,7 +56,7 @@ it('takes no lock if locking is disabled', async () => {
   await expect(verifyStore(directory)).rejects.toThrow(/EISDIR/)
 })
 
-it('finds no problem in an intact store', async () => {
+it('verifyStore finds no problem in an intact store', async () => {
   const report = await verifyStore(directory)
   expect(report.findings).toEqual([])
   expect(report).toMatchObject({ cluster: 'c', host: 'a', segments: 1 })
@@ -64,14 +64,14 @@ it('finds no problem in an intact store', async () => {
   expect((await entries()).map(({ index }) => index)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
 
-it('leaves nothing behind in a directory without a store', async () => {
+it('verifyStore leaves no file behind in a directory without a store', async () => {
   const empty = join(directory, 'empty')
   mkdirSync(empty)
   await expect(verifyStore(empty)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   expect(readdirSync(empty)).toEqual([])
 })
 
-it('reports the position of damage, and truncates the log there on request', async () => {
+it('verifyStore reports the position of damage, and repairStore truncates the log there', async () => {
   const [sixth] = (await entries()).filter(({ index }) => index === 6)
   const path = join(directory, 'log', '0000000001.seg')
   const bytes = readFileSync(path)

@@ -45,7 +45,7 @@ async function damagedStore(): Promise<CrashFs> {
 
 const kinds = (fs: CrashFs) => verifyStoreOn(fs, '/data').findings.map(({ kind }) => kind)
 
-it('logs the damaged entries at the start, and when the last one is replaced', async () => {
+it('the storage logs a message once all damaged entries have been replaced', async () => {
   const fs = await damagedStore()
   expect(kinds(fs)).toEqual(['damage', 'damage'])
   await expect(opened(fs, { onDamage: 'halt' })).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
@@ -83,7 +83,7 @@ it('logs the damaged entries at the start, and when the last one is replaced', a
   await again.storage.close()
 })
 
-it('limits the number of damaged ranges in one log line', async () => {
+it('the storage lists at most 16 damaged ranges in one error message', async () => {
   const fs = crashFs()
   const { storage } = await opened(fs, { segmentBytes: 65_536 })
   const log = storage.group('g', ALGORITHM)

@@ -59,11 +59,11 @@ async function groupsOf(fs: CrashFs): Promise<string> {
 }
 
 describe.each([
-  ['meta is damaged', [spoilMeta]],
+  ['the meta file is damaged', [spoilMeta]],
   ['the log is damaged', [spoilLog]],
-  ['both are damaged', [spoilMeta, spoilLog]],
-])('where %s', (_what, damage) => {
-  it('no crash leaves an empty store, or prevents a repeated salvage', async () => {
+  ['the meta file and the log are damaged', [spoilMeta, spoilLog]],
+])('if %s,', (_what, damage) => {
+  it('an interrupted salvage never leaves a store that opens empty', async () => {
     const { fs } = await used()
     for (const spoilOne of damage) spoilOne(fs)
     const whole = fs.afterCrash([])
@@ -89,7 +89,7 @@ describe.each([
   })
 })
 
-it('can be made again however often it is interrupted', async () => {
+it('a salvage that was interrupted twice succeeds when it is run again', async () => {
   const { fs } = await used()
   spoilMeta(fs)
   /** The states in which crashes during a salvage leave the directory. */
@@ -112,10 +112,10 @@ it('can be made again however often it is interrupted', async () => {
 })
 
 it.each([
-  ['a salvage', (fs: CrashFs) => void salvageStoreOn(fs, '/data', SALVAGE)],
-  ['a cut', (fs: CrashFs) => void repairStoreOn(fs, '/data', 1e6)],
+  ['salvageStore', (fs: CrashFs) => void salvageStoreOn(fs, '/data', SALVAGE)],
+  ['repairStore', (fs: CrashFs) => void repairStoreOn(fs, '/data', 1e6)],
 ])(
-  'gives a store that peers accept as a later start of the same disk: %s',
+  'peers recognise a store as the same disk after %s has rebuilt its meta file',
   async (_what, repair) => {
     const { fs, identity: before } = await used()
     spoilMeta(fs)
@@ -131,7 +131,7 @@ it.each([
   },
 )
 
-it('leaves nothing that takes room where it was interrupted early, and the log opens', async () => {
+it('on startup, the storage removes the temporary files of a salvage that was interrupted early', async () => {
   const { fs } = await used()
   fs.mkdir('/data/log.tmp')
   fs.open('/data/log.tmp/0000000002.seg', 'wx+').close()

@@ -1,4 +1,5 @@
-// What a salvage may rely on besides the frames of the log, and what it reports where that is missing.
+// How a salvage uses the meta file and the repair marker file, and when it reports a group as uncertain,
+// which means that it may have lost acknowledged writes.
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -50,7 +51,7 @@ async function withOtherMeta(): Promise<CrashFs> {
   return fs
 }
 
-it('takes neither a vote nor the count of starts from the meta of another store', async () => {
+it('a salvage takes neither the vote nor the start count from the meta file of another store', async () => {
   const fs = await withOtherMeta()
   salvage(fs)
   const { log, storage } = await store({}, fs)
@@ -59,18 +60,18 @@ it('takes neither a vote nor the count of starts from the meta of another store'
   await storage.close()
 })
 
-it('finds the meta of another store in a check', async () => {
+it('verifyStore reports a meta file that belongs to another store', async () => {
   expect(verifyStoreOn(await withOtherMeta(), '/data').findings).toHaveLength(1)
 })
 
-it('lets no vote of another store replace a damaged one after a cut', async () => {
+it('after a truncation, a damaged vote is not restored from another store’s meta file', async () => {
   const fs = await withOtherMeta()
   damage(fs, 'hard-state')
   repairStoreOn(fs, '/data', 1e6)
   await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
 })
 
-it('refuses a log with a segment of another store', async () => {
+it('a salvage refuses a log that contains a segment of another store', async () => {
   const fs = await (await storeWith(14)).closed()
   const second = '/data/log/0000000002.seg'
   overwrite(fs, second, contentOf(await otherStore(14), second))
@@ -99,26 +100,26 @@ function statesOfSalvage(fs: CrashFs): readonly CrashFs[] {
   return [...states, fs.afterCrash([])]
 }
 
-it('is uncertain of every group in each repetition, wherever it was interrupted', async () => {
+it('rerunning an interrupted salvage still reports a group that lost its last entries as uncertain', async () => {
   for (const state of statesOfSalvage(await withoutEnd()))
     expect(salvage(state).groups).toMatchObject([{ lastIndex: 2, uncertain: true }])
 })
 
-it('forgets an earlier doubt once the mark of the repair is deleted', async () => {
+it('a salvage stops reporting a group as uncertain once the "repaired" marker file is deleted', async () => {
   const fs = await withoutEnd()
   salvage(fs)
   fs.unlink('/data/repaired')
   expect(salvage(fs).groups).toMatchObject([{ uncertain: false }])
 })
 
-it('is certain of the end of a log without meta only after a clean close', async () => {
+it('without a meta file, a salvage reports a group as uncertain unless the log was closed cleanly', async () => {
   const whole = withoutMeta(await (await storeWith(3)).closed())
   expect(salvage(whole).groups).toMatchObject([{ lastIndex: 3, uncertain: false }])
   const short = withoutMeta(await withoutEnd())
   expect(salvage(short).groups).toMatchObject([{ lastIndex: 2, uncertain: true }])
 })
 
-it('gives the old log no meta with which it opens', async () => {
+it('an interrupted salvage never creates a meta file that would let the damaged log open', async () => {
   const states = statesOfSalvage(withoutMeta(await withoutEnd()))
   for (const state of states.filter((each) => !each.readdir('/data').includes('log.broken'))) {
     const opening = store({}, state).then(({ storage }) => storage.close())
@@ -127,7 +128,7 @@ it('gives the old log no meta with which it opens', async () => {
 })
 
 it.each(['writev', 'sync'] as const)(
-  'keeps its doubts when it is repeated after a full disk has failed a %s of the mark',
+  'rerunning a salvage still reports an uncertain group after %s failed on the "repaired" marker file',
   async (call) => {
     const fs = await withoutEnd()
     failing(fs, call, 'ENOSPC', /repaired$/)
@@ -137,7 +138,7 @@ it.each(['writev', 'sync'] as const)(
   },
 )
 
-it('finds no loss in a whole log without meta, wherever it was interrupted', async () => {
+it('after a clean close, rerunning an interrupted salvage reports no loss despite a missing meta file', async () => {
   for (const state of statesOfSalvage(withoutMeta(await (await storeWith(3)).closed())))
     expect(salvage(state)).toMatchObject({ lost: [], groups: [{ lastIndex: 3, uncertain: false }] })
 })
@@ -147,7 +148,7 @@ function withoutNewerSlot(fs: CrashFs): CrashFs {
   return fs
 }
 
-it('is uncertain of a log whose last vote is lost with the newer slot of meta', async () => {
+it('a salvage reports a group as uncertain if both copies of its last vote are lost', async () => {
   const host = await storeWith(1)
   for (const epoch of [1, 2]) await host.write({ hardState: Uint8Array.of(epoch) })
   const fs = withoutNewerSlot(host.crashed())
@@ -158,17 +159,17 @@ it('is uncertain of a log whose last vote is lost with the newer slot of meta', 
     expect(salvage(state).groups).toMatchObject([{ lastIndex: 1, uncertain: true }])
 })
 
-it('finds no loss in a closed log with one slot of meta, wherever it was interrupted', async () => {
+it('after a clean close, rerunning an interrupted salvage reports no loss despite a damaged meta file slot', async () => {
   for (const state of statesOfSalvage(withoutNewerSlot(await (await storeWith(3)).closed())))
     expect(salvage(state)).toMatchObject({ lost: [], groups: [{ lastIndex: 3, uncertain: false }] })
 })
 
 it.each<[string, (fs: CrashFs) => unknown]>([
-  ['no repair', () => {}],
-  ['a salvage', salvage],
-  ['a cut', (fs) => repairStoreOn(fs, '/data', 1e6)],
+  ['if no repair is run', () => {}],
+  ['even after a salvage', salvage],
+  ['even after a truncation', (fs) => repairStoreOn(fs, '/data', 1e6)],
 ])(
-  'gives an older copy with one slot of meta no new count of starts, after %s',
+  'a damaged meta file slot does not inflate the start count in an outdated copy of a store, %s',
   async (_, repair) => {
     const fs = await (await storeWith(3)).closed()
     const copy = withoutNewerSlot(fs.afterCrash(fs.effects))
@@ -203,7 +204,7 @@ async function withLateReports(): Promise<Store> {
   return host
 }
 
-it('is uncertain of a damaged vote that was on the disk before the older slot was made', async () => {
+it('a salvage reports a group as uncertain if the surviving meta file slot lacks its damaged vote', async () => {
   const host = await withLateReports()
   const meta = contentOf(host.fs, META)
   const fs = await host.closed()

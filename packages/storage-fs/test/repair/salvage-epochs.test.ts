@@ -1,5 +1,5 @@
-// The epoch of an entry that has lost its record or its copy. A leader compares the one before its first entry with the
-// logs of others: with too early an epoch, an entry that was replaced would match, and with too late a one the true
+// The epoch that a salvage gives to an entry whose record or copy is lost. A leader compares the epoch before its first
+// entry with the logs of its peers: if it is too low, a replaced entry would match, and if it is too high, the true
 // entry would not.
 import type { Entry, EpochRun } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
@@ -15,30 +15,33 @@ const FRAME_END_BYTES = 262_144
 it.each([
   ['before', 5, 5],
   ['at', 3, 3],
-])('begins with the epoch of the snapshot, after a lost copy %s it', async (_, last, covered) => {
-  const host = await (await store()).append(1, 2)
-  const append = [entry(3, FRAME_END_BYTES), entry(4), entry(5)].slice(0, last - 2)
-  await host.write({ append: append.map((one) => ({ ...one, epoch: 2 })) })
-  for (const [index, epoch, compactTo] of [
-    [1, 1, 1],
-    [covered, 2, 3],
-  ] as const) {
-    const writer = await host.log.snapshotWriter({ index, epoch, membership: MEMBERSHIP })
-    await host.write({ snapshot: await writer.finish(), compactTo })
-  }
-  const fs = await host.closed()
-  // This makes copies of all entries, as a collection does.
-  salvageStoreOn(fs, '/data', { dryRun: false })
-  flip(fs, positionOf(fs, 'copy', 3))
-  salvageStoreOn(fs, '/data', { dryRun: false })
-  const { log, storage } = await store({}, fs)
-  expect(await log.load()).toMatchObject({
-    firstIndex: covered + 1,
-    faulty: [],
-    epochs: [{ from: covered, epoch: 2 }],
-  })
-  await storage.close()
-})
+])(
+  'a salvaged log starts at its snapshot’s epoch if a relocated entry %s the snapshot index is lost',
+  async (_, last, covered) => {
+    const host = await (await store()).append(1, 2)
+    const append = [entry(3, FRAME_END_BYTES), entry(4), entry(5)].slice(0, last - 2)
+    await host.write({ append: append.map((one) => ({ ...one, epoch: 2 })) })
+    for (const [index, epoch, compactTo] of [
+      [1, 1, 1],
+      [covered, 2, 3],
+    ] as const) {
+      const writer = await host.log.snapshotWriter({ index, epoch, membership: MEMBERSHIP })
+      await host.write({ snapshot: await writer.finish(), compactTo })
+    }
+    const fs = await host.closed()
+    // This makes copies of all entries, as a collection does.
+    salvageStoreOn(fs, '/data', { dryRun: false })
+    flip(fs, positionOf(fs, 'copy', 3))
+    salvageStoreOn(fs, '/data', { dryRun: false })
+    const { log, storage } = await store({}, fs)
+    expect(await log.load()).toMatchObject({
+      firstIndex: covered + 1,
+      faulty: [],
+      epochs: [{ from: covered, epoch: 2 }],
+    })
+    await storage.close()
+  },
+)
 
 function at(index: number, epoch: number, bytes = 8): Entry {
   return { ...entry(index, bytes), epoch }
@@ -52,34 +55,40 @@ async function movedBefore(host: Store, last: Entry): Promise<CrashFs> {
   return host.closed()
 }
 
-it.each([3, 4])('gives a replaced entry the epoch of its copy, in a log of %i', async (last) => {
-  const host = await store()
-  await host.write({ append: [1, 2, 3, 4].slice(0, last).map((index) => at(index, 1)) })
-  await host.write({ truncateFrom: 3, append: [at(3, 2), at(4, 2)] })
-  for (const [index, epoch, compactTo] of [
-    [1, 1, 1],
-    [4, 2, 3],
-  ] as const) {
-    const writer = await host.log.snapshotWriter({ index, epoch, membership: MEMBERSHIP })
-    await host.write({ snapshot: await writer.finish(), compactTo })
-  }
-  const fs = await movedBefore(host, at(5, 2))
-  flip(fs, positionOf(fs, 'truncate', 3))
-  const { groups } = salvageStoreOn(fs, '/data', { dryRun: false })
-  expect(groups[0]).toMatchObject({ id: 'g', uncertain: false })
-  const { log, storage } = await store({}, fs)
-  expect(await log.load()).toMatchObject({
-    firstIndex: 4,
-    faulty: [],
-    epochs: [{ from: 3, epoch: 2 }],
-  })
-  await storage.close()
-})
+it.each([
+  ['one entry', 3],
+  ['two entries', 4],
+])(
+  'a salvage uses the epoch of an overwritten entry’s replacement if the record that truncated %s is lost',
+  async (_, last) => {
+    const host = await store()
+    await host.write({ append: [1, 2, 3, 4].slice(0, last).map((index) => at(index, 1)) })
+    await host.write({ truncateFrom: 3, append: [at(3, 2), at(4, 2)] })
+    for (const [index, epoch, compactTo] of [
+      [1, 1, 1],
+      [4, 2, 3],
+    ] as const) {
+      const writer = await host.log.snapshotWriter({ index, epoch, membership: MEMBERSHIP })
+      await host.write({ snapshot: await writer.finish(), compactTo })
+    }
+    const fs = await movedBefore(host, at(5, 2))
+    flip(fs, positionOf(fs, 'truncate', 3))
+    const { groups } = salvageStoreOn(fs, '/data', { dryRun: false })
+    expect(groups[0]).toMatchObject({ id: 'g', uncertain: false })
+    const { log, storage } = await store({}, fs)
+    expect(await log.load()).toMatchObject({
+      firstIndex: 4,
+      faulty: [],
+      epochs: [{ from: 3, epoch: 2 }],
+    })
+    await storage.close()
+  },
+)
 
 it.each([
-  ['no replaced entry', 2, [{ first: 1, last: 2 }]],
-  ['the entries of the same epoch', 1, []],
-])('keeps %s before a copy, where their own copies are lost', async (_, epoch, faulty) => {
+  ['no overwritten entry', 2, [{ first: 1, last: 2 }]],
+  ['the originals of the same epoch', 1, []],
+])('if relocated copies of entries are lost, a salvage keeps %s', async (_, epoch, faulty) => {
   const host = await store()
   await host.write({ append: [at(1, 1), at(2, 1, epoch > 1 ? 8 : 4000)] })
   // These are too large to be moved together.
@@ -110,17 +119,23 @@ async function salvagedEpochs(fs: CrashFs): Promise<readonly EpochRun[]> {
   return epochs
 }
 
-it.each([1, 2])('extends a compaction up to a lost entry, in a log of %i', async (last) => {
-  const host = await (await store()).append(1, last)
-  await host.write({ truncateFrom: 2, append: [at(2, 2), at(3, 2)] })
-  await compactBefore(host, 3)
-  await host.write({ append: [at(4, 2)], hardState: Uint8Array.of(2) })
-  const fs = await host.closed()
-  flip(fs, positionOf(fs, 'entry', 3))
-  expect(await salvagedEpochs(fs)).toEqual([{ from: 3, epoch: 2 }])
-})
+it.each([
+  ['only appended entries', 1],
+  ['also overwrote an entry', 2],
+])(
+  'a salvage compacts the log past a lost entry that the snapshot covers, if the lost write %s',
+  async (_, last) => {
+    const host = await (await store()).append(1, last)
+    await host.write({ truncateFrom: 2, append: [at(2, 2), at(3, 2)] })
+    await compactBefore(host, 3)
+    await host.write({ append: [at(4, 2)], hardState: Uint8Array.of(2) })
+    const fs = await host.closed()
+    flip(fs, positionOf(fs, 'entry', 3))
+    expect(await salvagedEpochs(fs)).toEqual([{ from: 3, epoch: 2 }])
+  },
+)
 
-it('extends a compaction up to a lost copy', async () => {
+it('a salvage compacts the log up to its snapshot if the last compacted entry is lost', async () => {
   const before = await store()
   await before.write({ append: [at(1, 1), at(2, 2, FRAME_END_BYTES), at(3, 2)] })
   // A hole gets the epoch before the log, which is that of an unknown entry while the log begins at 1.
@@ -139,7 +154,7 @@ it('extends a compaction up to a lost copy', async () => {
   expect(await salvagedEpochs(fs)).toEqual([{ from: 4, epoch: 2 }])
 })
 
-it('gives a lost copy an earlier epoch than the entry that it has replaced', async () => {
+it('a salvage does not give a lost entry the epoch of an overwritten entry at that index', async () => {
   const host = await store()
   await host.write({ append: [at(1, 1), at(2, 3)], hardState: Uint8Array.of(4) })
   // These are too large to be moved together.
@@ -150,7 +165,7 @@ it('gives a lost copy an earlier epoch than the entry that it has replaced', asy
   expect((await salvagedEpochs(fs)).map(({ epoch }) => epoch)).toEqual([0, 2])
 })
 
-it('gives a lost copy the epoch of the next entry, after a snapshot without a record', async () => {
+it('a salvage gives the first entry after a snapshot the epoch of the next entry if its own record is lost', async () => {
   const before = await store()
   await before.write({ append: [at(1, 1), at(2, 1), at(3, 2, FRAME_END_BYTES), at(4, 2)] })
   const snapshot = await snapshotAt(before.log, 1)

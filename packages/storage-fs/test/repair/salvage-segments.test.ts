@@ -1,4 +1,4 @@
-// A salvaged log of several segments is a log like any other: the oldest can be removed, and what is left opens
+// A salvaged log of several segments behaves like any other log: its oldest segment can be removed, and the rest opens
 // again.
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -22,10 +22,10 @@ function damageLast(fs: CrashFs): void {
 }
 
 it.each([
-  ['all of it', false],
-  ['all but the last entry', true],
+  ['with all its entries', false],
+  ['that has lost its last entry', true],
 ])(
-  'what is salvaged opens again after the first of its segments is gone: %s',
+  'a salvaged log %s still opens after its first segment is garbage-collected',
   async (_, isLost) => {
     const fs = crashFs()
     fs.tracks = false

@@ -1,4 +1,4 @@
-// A snapshot is set aside also for a read that fails only for a while, or only on this disk. Where it is sound, a
+// A snapshot is set aside (renamed to `.corrupt`) even if its read failed only temporarily. If it is intact, a
 // salvage uses it: it may be the only copy of the group's data.
 import type { DurableState, SnapshotMeta } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
@@ -16,15 +16,15 @@ const FOLDER = `${DIRECTORY}/snapshots`
 const pathOf = ({ id }: SnapshotMeta): string => snapshotPath(DIRECTORY, 1, id)
 
 /** A closed store of five entries, whose snapshot at 4 could not be read for a while. */
-async function setAside(by: 'the scrubber' | 'a start') {
+async function setAside(by: 'the scrubber' | 'recovery') {
   let host = await storeWith(5, { scrubBytesPerSecond: 65_536 })
   const older = await snapshotAt(host.log, 2)
   await host.write({ snapshot: older, compactTo: 2 })
   const newer = await snapshotAt(host.log, 4)
   await host.write({ snapshot: newer, compactTo: 4 })
-  const disk = by === 'a start' ? await host.closed() : host.fs
+  const disk = by === 'recovery' ? await host.closed() : host.fs
   failing(disk, 'read', 'EIO', new RegExp(newer.id))
-  if (by === 'a start') host = await store({}, disk)
+  if (by === 'recovery') host = await store({}, disk)
   else await host.clock.pass(ROUND_MS)
   const fs = await host.closed()
   expect(fs.readdir(FOLDER)).toContain(`1.${newer.id}.snap.corrupt`)
@@ -47,19 +47,22 @@ async function salvaged(fs: CrashFs): Promise<DurableState> {
 it.each([
   ['the scrubber', 'is damaged'],
   ['the scrubber', 'is gone'],
-  ['the scrubber', 'lacks an entry'],
-  ['a start', 'is damaged'],
-  ['a start', 'is gone'],
-  ['a start', 'lacks an entry'],
-] as const)('uses a sound snapshot that %s has set aside, where the other %s', async (by, how) => {
-  const { fs, older, newer } = await setAside(by)
-  if (how === 'is damaged') flipIn(fs, pathOf(older), 0)
-  else if (how === 'is gone') fs.unlink(pathOf(older))
-  else damage(fs, 'entry', 3)
-  expect(await salvaged(fs)).toMatchObject({ snapshot: newer, faulty: [], tail: [entry(5)] })
-})
+  ['the scrubber', 'is followed by a damaged entry'],
+  ['recovery', 'is damaged'],
+  ['recovery', 'is gone'],
+  ['recovery', 'is followed by a damaged entry'],
+] as const)(
+  'a salvage uses an intact snapshot that %s set aside after a temporary read error, if the older snapshot %s',
+  async (by, how) => {
+    const { fs, older, newer } = await setAside(by)
+    if (how === 'is damaged') flipIn(fs, pathOf(older), 0)
+    else if (how === 'is gone') fs.unlink(pathOf(older))
+    else damage(fs, 'entry', 3)
+    expect(await salvaged(fs)).toMatchObject({ snapshot: newer, faulty: [], tail: [entry(5)] })
+  },
+)
 
-it('leaves a damaged one aside', async () => {
+it('a salvage does not use a snapshot that was set aside and is really damaged', async () => {
   const { fs, older, newer } = await setAside('the scrubber')
   const aside = `${pathOf(newer)}.corrupt`
   flipIn(fs, aside, 0)
@@ -68,8 +71,8 @@ it('leaves a damaged one aside', async () => {
   expect(contentOf(fs, aside)).toEqual(content)
 })
 
-it.each(['the scrubber', 'a start'] as const)(
-  'keeps the one that %s has set aside, wherever it is interrupted',
+it.each(['the scrubber', 'recovery'] as const)(
+  'an interrupted salvage never loses an intact snapshot that %s set aside after a temporary read error',
   async (by) => {
     const { fs, older, newer } = await setAside(by)
     flipIn(fs, pathOf(older), 0)

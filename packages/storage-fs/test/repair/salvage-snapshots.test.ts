@@ -41,9 +41,12 @@ async function salvaged(fs: CrashFs): Promise<DurableState | undefined> {
   return state
 }
 
-it.each([0, 2])(
-  'uses a received snapshot whose record is lost, before %s entries',
-  async (later) => {
+it.each([
+  ['no entries follow', 0],
+  ['entries follow', 2],
+])(
+  'a salvage uses a received snapshot whose log record is lost, if %s the snapshot',
+  async (_, later) => {
     const host = await storeWith(3)
     await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
     const snapshot = await snapshotAt(host.log, 50)
@@ -58,21 +61,21 @@ it.each([0, 2])(
   },
 )
 
-it.each([0, 2])(
-  'drops a group with another history at that snapshot, unless %s later entries replace it',
-  async (later) => {
-    const host = await storeWith(2)
-    const append = [3, 4, 5].map((index) => ({ ...entry(index), epoch: 2 }))
-    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2, append })
-    await host.write({ truncateFrom: 3, snapshot: await snapshotAt(host.log, 4), compactTo: 4 })
-    await host.append(5, 4 + later)
-    const fs = await closed(host)
-    flip(fs, positionOf(fs, 'compact', 4))
-    expect((await salvaged(fs))?.tail).toEqual(later === 0 ? undefined : [entry(5), entry(6)])
-  },
-)
+it.each([
+  ['drops a group whose log conflicts with its snapshot because a truncation record is lost', 0],
+  ['keeps a group if later writes have replaced the entry that conflicts with its snapshot', 2],
+])('a salvage %s', async (_, later) => {
+  const host = await storeWith(2)
+  const append = [3, 4, 5].map((index) => ({ ...entry(index), epoch: 2 }))
+  await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2, append })
+  await host.write({ truncateFrom: 3, snapshot: await snapshotAt(host.log, 4), compactTo: 4 })
+  await host.append(5, 4 + later)
+  const fs = await closed(host)
+  flip(fs, positionOf(fs, 'compact', 4))
+  expect((await salvaged(fs))?.tail).toEqual(later === 0 ? undefined : [entry(5), entry(6)])
+})
 
-it('drops a group again whose drop is lost, and whose snapshot is gone', async () => {
+it('a salvage does not restore a dropped group even if the drop record is lost', async () => {
   const host = await storeWith(2)
   await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
   await host.log.close()
@@ -83,11 +86,11 @@ it('drops a group again whose drop is lost, and whose snapshot is gone', async (
 })
 
 it.each([
-  ['the first one', false, false],
-  ['a later one', true, false],
-  ['a later one, whose file is damaged too', true, true],
+  ['the first snapshot', false, false],
+  ['a later snapshot', true, false],
+  ['a later snapshot whose file is also damaged', true, true],
 ])(
-  'leaves no gap where a compaction outlives the record of its snapshot: %s',
+  'a salvage leaves no gap in a compacted log after losing the record of %s',
   async (_, isLater, isBad) => {
     const host = await storeWith(5)
     const older = await snapshotAt(host.log, 2)
@@ -103,7 +106,7 @@ it.each([
   },
 )
 
-it('continues after a snapshot that holds the lost end of the log', async () => {
+it('a salvage continues the log after a snapshot that covers the lost last entry', async () => {
   const host = await storeWith(4)
   const snapshot = await snapshotAt(host.log, 4)
   await host.write({ snapshot, compactTo: 2 })
@@ -114,12 +117,12 @@ it('continues after a snapshot that holds the lost end of the log', async () => 
 })
 
 it.each([
-  [1, 1, true],
-  [1, 2, true],
-  [2, 1, false],
+  ['uses', 'equal to', 1, 1, true],
+  ['uses', 'lower than', 1, 2, true],
+  ['ignores', 'higher than', 2, 1, false],
 ])(
-  'uses an unrecorded snapshot of a lost entry, of epoch %s before epoch %s: %s',
-  async (epoch, laterEpoch, isUsed) => {
+  'a salvage %s an unrecorded snapshot whose epoch is %s that of the next entry',
+  async (_outcome, _relation, epoch, laterEpoch, isUsed) => {
     const host = await storeWith(4)
     const writer = await host.log.snapshotWriter({ index: 4, epoch, membership: MEMBERSHIP })
     const snapshot = await writer.finish()
@@ -132,19 +135,22 @@ it.each([
   },
 )
 
-it.each(['EIO', 'EBADMSG'])('does without an older snapshot that fails with %s', async (code) => {
-  const host = await storeWith(5)
-  const older = await snapshotAt(host.log, 1)
-  await host.write({ snapshot: older, compactTo: 1 })
-  const snapshot = await snapshotAt(host.log, 2)
-  await host.write({ snapshot, compactTo: 2 })
-  const fs = await closed(host)
-  flip(fs, positionOf(fs, 'entry', 4))
-  failing(fs, 'open', code, new RegExp(older.id))
-  expect(await salvaged(fs)).toMatchObject({ snapshot, faulty: [{ first: 4, last: 4 }] })
-})
+it.each(['EIO', 'EBADMSG'])(
+  'a salvage uses the newest snapshot if opening the older snapshot fails with %s',
+  async (code) => {
+    const host = await storeWith(5)
+    const older = await snapshotAt(host.log, 1)
+    await host.write({ snapshot: older, compactTo: 1 })
+    const snapshot = await snapshotAt(host.log, 2)
+    await host.write({ snapshot, compactTo: 2 })
+    const fs = await closed(host)
+    flip(fs, positionOf(fs, 'entry', 4))
+    failing(fs, 'open', code, new RegExp(older.id))
+    expect(await salvaged(fs)).toMatchObject({ snapshot, faulty: [{ first: 4, last: 4 }] })
+  },
+)
 
-it('changes nothing while the only snapshot of a group is there and damaged', async () => {
+it('a salvage fails without changing files if the only snapshot of a group is damaged', async () => {
   const host = await storeWith(2)
   const snapshot = await snapshotAt(host.log, 2)
   await host.write({ snapshot, compactTo: 2 })
@@ -164,13 +170,13 @@ function entriesOf(epoch: number, ...indexes: readonly number[]): Entry[] {
 }
 
 it.each([
-  [undefined, 2],
-  [2, 2],
-  [4, 2],
-  [4, 3],
+  ['is not compacted', undefined, 2],
+  ['is partly compacted', 2, 2],
+  ['is fully compacted', 4, 2],
+  ['is fully compacted and continues in a new epoch', 4, 3],
 ])(
-  'keeps no replaced entry under a later snapshot, compacted to %s, before epoch %s',
-  async (compactTo, epoch) => {
+  'despite a lost truncation record, a salvage discards overwritten entries below a snapshot if the log %s',
+  async (_, compactTo, epoch) => {
     const host = await storeWith(4)
     await host.write({ truncateFrom: 3, append: entriesOf(2, 3, 4) })
     const writer = await host.log.snapshotWriter({ index: 4, epoch: 2, membership: MEMBERSHIP })
@@ -185,7 +191,7 @@ it.each([
   },
 )
 
-it('keeps no replaced entry whose replacement was moved since', async () => {
+it('despite a lost truncation record, a salvage discards an overwritten entry whose replacement was relocated', async () => {
   const host = await storeWith(3)
   await host.write({ truncateFrom: 3, append: entriesOf(2, 3, 4) })
   failing(host.fs, 'unlink', 'EACCES', /\.seg$/)
@@ -201,9 +207,9 @@ it('keeps no replaced entry whose replacement was moved since', async () => {
 })
 
 it.each([
-  ['the newest', false],
-  ['the one before a damaged one', true],
-])('keeps the epoch of a snapshot of entries that it gives up: %s', async (_, fallsBack) => {
+  ['the newest snapshot', false],
+  ['the fallback snapshot', true],
+])('a salvage that starts the log from %s keeps that snapshot’s epoch', async (_, fallsBack) => {
   const host = await storeWith(4)
   await host.write({ hardState: Uint8Array.of(1) })
   await host.write({ append: entriesOf(2, 5) })
@@ -216,41 +222,44 @@ it.each([
   expect((await salvaged(fs))?.epochs[0]).toEqual({ from: fallsBack ? 3 : 4, epoch: 1 })
 })
 
-it.each(['EMFILE', 'EACCES'])('gives up no snapshot for %s, nor does a start', async (code) => {
-  const host = await storeWith(4)
-  await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
-  const snapshot = await snapshotAt(host.log, 4)
-  await host.write({ snapshot, compactTo: 4 })
-  const fs = await closed(host)
-  failing(fs, 'open', code, new RegExp(snapshot.id))
-  await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
-  expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: false })).toThrow(code)
-  fs.hook = undefined
-  expect(await salvaged(fs)).toMatchObject({ snapshot })
-})
-
-it.each([false, true])(
-  'gives up no snapshot of a newer format, nor does a start; its record is lost: %s',
-  async (isUnrecorded) => {
+it.each(['EMFILE', 'EACCES'])(
+  'neither a salvage nor a start discards a snapshot whose open call fails with %s',
+  async (code) => {
     const host = await storeWith(4)
     await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
     const snapshot = await snapshotAt(host.log, 4)
     await host.write({ snapshot, compactTo: 4 })
     const fs = await closed(host)
-    const path = snapshotPath(DIRECTORY, 1, snapshot.id)
-    const header = contentOf(fs, path).slice(0, 64)
-    const view = new DataView(header.buffer)
-    view.setUint32(8, 2, true)
-    view.setUint32(4, crc32c(header, 0, 8), true)
-    overwrite(fs, path, header)
-    const mismatch = expect.objectContaining({ code: 'STORAGE_VERSION_MISMATCH' })
-    await expect(store({}, fs)).rejects.toEqual(mismatch)
-    if (isUnrecorded) damage(fs, 'snapshot', 4)
-    expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: true })).toThrow(mismatch)
+    failing(fs, 'open', code, new RegExp(snapshot.id))
+    await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: false })).toThrow(code)
+    fs.hook = undefined
+    expect(await salvaged(fs)).toMatchObject({ snapshot })
   },
 )
 
-it('can read its first entry after a salvage that lost the compaction before a lower one', async () => {
+it.each([
+  ['that the log has recorded', false],
+  ['even if its log record is damaged before the salvage', true],
+])('a salvage and a start both refuse a snapshot of a newer format %s', async (_, isUnrecorded) => {
+  const host = await storeWith(4)
+  await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
+  const snapshot = await snapshotAt(host.log, 4)
+  await host.write({ snapshot, compactTo: 4 })
+  const fs = await closed(host)
+  const path = snapshotPath(DIRECTORY, 1, snapshot.id)
+  const header = contentOf(fs, path).slice(0, 64)
+  const view = new DataView(header.buffer)
+  view.setUint32(8, 2, true)
+  view.setUint32(4, crc32c(header, 0, 8), true)
+  overwrite(fs, path, header)
+  const mismatch = expect.objectContaining({ code: 'STORAGE_VERSION_MISMATCH' })
+  await expect(store({}, fs)).rejects.toEqual(mismatch)
+  if (isUnrecorded) damage(fs, 'snapshot', 4)
+  expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: true })).toThrow(mismatch)
+})
+
+it('the first entry is readable after a salvage even if a compaction record is lost', async () => {
   const one = await storeWith(8)
   await one.write({ snapshot: await snapshotAt(one.log, 6) })
   await one.write({ compactTo: 6 })

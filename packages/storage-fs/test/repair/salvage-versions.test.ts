@@ -21,7 +21,7 @@ async function withUnknownRecord(flags: number): Promise<CrashFs> {
   return fs
 }
 
-it('refuses a record of an unknown type, as a start does', async () => {
+it('a salvage, like a start, refuses a record of an unknown type with STORAGE_VERSION_MISMATCH', async () => {
   const fs = await withUnknownRecord(0)
   const mismatch = expect.objectContaining({ code: 'STORAGE_VERSION_MISMATCH' })
   await expect(store({}, fs.afterCrash([]))).rejects.toEqual(mismatch)
@@ -30,7 +30,7 @@ it('refuses a record of an unknown type, as a start does', async () => {
   expect([fs.signature(), fs.openFiles]).toEqual([before, 0])
 })
 
-it('skips one that is optional', async () => {
+it('a salvage skips a record of an unknown type if it is optional', async () => {
   const fs = await withUnknownRecord(RECORD_OPTIONAL)
   const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: true })
   expect(groups).toMatchObject([{ lastIndex: 1, uncertain: false }])

@@ -206,7 +206,7 @@ function isTail(entry: Entry, { entries }: Written): boolean {
   return entry.epoch === entries.at(-1)?.epoch
 }
 
-describe('a store whose headers are damaged', () => {
+describe('a salvage of a damaged store', () => {
   it('reports every loss, whichever header is damaged', async () => {
     expect(headers.length).toBeGreaterThan(200)
     let certain = 0
@@ -237,7 +237,7 @@ describe('a store whose headers are damaged', () => {
     }
   })
 
-  it("opens again when a segment's header is damaged", async () => {
+  it('lets the store open again if the header of a segment is damaged', async () => {
     for (const place of segmentHeaders) {
       const fs = flipped([place])
       const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
@@ -245,13 +245,17 @@ describe('a store whose headers are damaged', () => {
     }
   })
 
-  it.each([0, 1, -1])('is refused before, where segment %s is missing', (at) => {
+  it.each([
+    ['first', 0],
+    ['second', 1],
+    ['last', -1],
+  ])('is required if the %s segment is missing', (_, at) => {
     const fs = flipped([])
     fs.unlink(segmentHeaders.at(at)!.path)
     expect(() => recovered(fs, () => undefined)).toThrow(/damaged|missing/)
   })
 
-  it('says that a segment is missing', async () => {
+  it('reports a missing segment as lost', async () => {
     const fs = flipped([])
     fs.unlink(segmentHeaders[1]!.path)
     const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
@@ -259,7 +263,7 @@ describe('a store whose headers are damaged', () => {
     expect(lies(report, await reopened(fs))).toEqual([])
   })
 
-  it('drops only the group that has lost the record of a snapshot far ahead of its log', async () => {
+  it('drops only the affected group if a snapshot was far ahead of the log and its record is lost', async () => {
     const index = 20_000_000
     const host = await storeWith(1)
     await host.write({ snapshot: await snapshotAt(host.log, index), compactTo: index })
@@ -271,7 +275,7 @@ describe('a store whose headers are damaged', () => {
     expect([...(await reopened(fs)).keys()]).toEqual(['other'])
   })
 
-  it('keeps the sound entries of a segment whose start it must guess', async () => {
+  it('keeps the intact entries of a segment even if it must guess the segment’s position', async () => {
     const host = await store()
     // The first segment is left half empty, and the second is full.
     for (const [at, bytes] of [6000, 7000, 2000, 2000, 9000, 9000].entries())
@@ -285,14 +289,14 @@ describe('a store whose headers are damaged', () => {
     expect(groups).toMatchObject([{ lastIndex: 6, faulty: [{ first: 2, last: 2 }] }])
   })
 
-  it('needs the cluster and host as options if no header has them', async () => {
+  it('needs the cluster and host options if every segment header is damaged', async () => {
     const fs = flipped(segmentHeaders)
     expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: true })).toThrow(/whose data/)
     salvageStoreOn(fs, DIRECTORY, { dryRun: false, cluster: 'c', host: 'a' })
     expect([...(await reopened(fs)).keys()]).toContain('a')
   })
 
-  it('changes nothing in a dry run, and keeps the old log otherwise', () => {
+  it('keeps the old log as log.broken, except in a dry run', () => {
     const fs = flipped([headers[20]!])
     const bytes = () => {
       const file = fs.open(headers[20]!.path, 'r')
@@ -311,12 +315,12 @@ describe('a store whose headers are damaged', () => {
   })
 })
 
-describe('a store that has lost frames without a trace', () => {
+describe('a salvage of a store with missing frames', () => {
   it.each([
-    ['is zeros', zeroFrom, false],
-    ['is cut off', cutAt, false],
-    ['is zeros, and the next header is damaged', zeroFrom, true],
-  ])('reports the loss where the end of a finished segment %s', async (_, lose, isNextHit) => {
+    ['is zeroed', zeroFrom, false],
+    ['is truncated', cutAt, false],
+    ['is zeroed and the next segment header is damaged', zeroFrom, true],
+  ])('reports the loss if the end of a finished segment %s', async (_, lose, isNextHit) => {
     expect(finishedFrames.length).toBeGreaterThan(20)
     for (const [at, place] of finishedFrames.entries()) {
       const next = segmentHeaders.findIndex(({ path }) => path === place.path) + 1
@@ -333,49 +337,55 @@ describe('a store that has lost frames without a trace', () => {
   it.each([
     'a finished segment ends in zeros',
     'the last segment is gone',
-    'the last segment is zeros',
+    'the last segment is zeroed',
     'the last segment is empty',
-  ] as const)('is uncertain of a group whose last entries are lost: %s', async (how) => {
-    const isGone = how !== 'a finished segment ends in zeros'
-    const fs = crashFs()
-    const storage = storageOver(fs, random)
-    // Its clock stands still: as under constant load, no pause lets `meta` record the end of the log.
-    await storage.open(contextWith(new ManualClock(queueMicrotask)))
-    const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
-    await quiet.write({ seq: 1, append: [entry(1, 8)] })
-    if (!isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
-    for (let seq = 1; segmentCount(fs) < 2; seq++)
-      await busy.write({ seq, append: [entry(seq, 500)] })
-    if (isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
-    const disk = fs.afterCrash(fs.effects)
-    await storage.close()
+  ] as const)(
+    'reports a group as uncertain if its last entries are lost because %s',
+    async (how) => {
+      const isGone = how !== 'a finished segment ends in zeros'
+      const fs = crashFs()
+      const storage = storageOver(fs, random)
+      // Its clock stands still: as under constant load, no pause lets `meta` record the end of the log.
+      await storage.open(contextWith(new ManualClock(queueMicrotask)))
+      const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
+      await quiet.write({ seq: 1, append: [entry(1, 8)] })
+      if (!isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
+      for (let seq = 1; segmentCount(fs) < 2; seq++)
+        await busy.write({ seq, append: [entry(seq, 500)] })
+      if (isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
+      const disk = fs.afterCrash(fs.effects)
+      await storage.close()
 
-    const frames: Place[] = []
-    recovered(disk.afterCrash([]), ({ segments: [first] }) => {
-      const content = segmentReader()(first!)
-      walkFrames(content, content.end, ({ offset }) =>
-        frames.push({ path: first!.path, at: offset }),
+      const frames: Place[] = []
+      recovered(disk.afterCrash([]), ({ segments: [first] }) => {
+        const content = segmentReader()(first!)
+        walkFrames(content, content.end, ({ offset }) =>
+          frames.push({ path: first!.path, at: offset }),
+        )
+      })
+      const last = { path: `${DIRECTORY}/log/${segmentName(2)}`, at: 0 }
+      if (how === 'the last segment is gone') disk.unlink(last.path)
+      else if (how === 'the last segment is zeroed') zeroFrom(disk, last)
+      else if (how === 'the last segment is empty') cutAt(disk, last)
+      else zeroFrom(disk, frames[1]!)
+      expect(() => recovered(disk.afterCrash(disk.effects), () => undefined)).toThrow(
+        /damaged|no valid header/,
       )
-    })
-    const last = { path: `${DIRECTORY}/log/${segmentName(2)}`, at: 0 }
-    if (how === 'the last segment is gone') disk.unlink(last.path)
-    else if (how === 'the last segment is zeros') zeroFrom(disk, last)
-    else if (how === 'the last segment is empty') cutAt(disk, last)
-    else zeroFrom(disk, frames[1]!)
-    expect(() => recovered(disk.afterCrash(disk.effects), () => undefined)).toThrow(
-      /damaged|no valid header/,
-    )
-    const { groups } = salvageStoreOn(disk, DIRECTORY, { dryRun: false })
-    expect(groups.find(({ id }) => id === 'quiet')).toMatchObject({ lastIndex: 1, uncertain: true })
-  })
+      const { groups } = salvageStoreOn(disk, DIRECTORY, { dryRun: false })
+      expect(groups.find(({ id }) => id === 'quiet')).toMatchObject({
+        lastIndex: 1,
+        uncertain: true,
+      })
+    },
+  )
 
   it.each([
     ['its header', false, false],
     ['its header and its first frame', true, false],
-    ['its header, and the seal before it', false, true],
-    ['its header, its first frame, and the seal before it', true, true],
+    ['its header and the previous segment’s end marker', false, true],
+    ['its header, its first frame and the previous segment’s end marker', true, true],
   ])(
-    'finds the lost end of a last segment that has also lost %s',
+    'detects that the last segment has lost its end in addition to %s',
     async (_, hitsFirst, hitsSeal) => {
       const fs = crashFs()
       const storage = storageOver(fs, random)
@@ -404,56 +414,59 @@ describe('a store that has lost frames without a trace', () => {
   it.each([
     ['after', false],
     ['during', true],
-  ])('keeps a vote that is newer than the one in meta, made %s its sync', async (_, overlaps) => {
-    const running = crashFs()
-    const storage = storageOver(running, random, {}, settled)
-    await storage.open(contextWith(new ManualClock(queueMicrotask)))
-    const log = storage.group('g', ALGORITHM)
-    for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
-    const first = log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })
-    await (overlaps ? settled() : first)
-    const second = log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
-    await first
-    const meta = `${DIRECTORY}/${META_FILE}`
-    const earlier = contentOf(running, meta).slice()
-    await second
-    // A crash after the sync of the log, before the write of `meta`.
-    const fs = running.afterCrash(running.effects)
-    overwrite(fs, meta, earlier)
-    await storage.close()
+  ])(
+    'keeps a newer vote, cast %s the sync of an older vote, even if the meta file has only the older vote',
+    async (_, overlaps) => {
+      const running = crashFs()
+      const storage = storageOver(running, random, {}, settled)
+      await storage.open(contextWith(new ManualClock(queueMicrotask)))
+      const log = storage.group('g', ALGORITHM)
+      for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
+      const first = log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })
+      await (overlaps ? settled() : first)
+      const second = log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
+      await first
+      const meta = `${DIRECTORY}/${META_FILE}`
+      const earlier = contentOf(running, meta).slice()
+      await second
+      // A crash after the sync of the log, before the write of `meta`.
+      const fs = running.afterCrash(running.effects)
+      overwrite(fs, meta, earlier)
+      await storage.close()
 
-    const [sealed, last] = framesOf(fs)
-    zeroFrom(fs, sealed!.at(-1)!)
-    overwrite(fs, last![0]!.path, new Uint8Array(last![0]!.at + 512))
-    const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
-    expect((await reopened(fs)).get('g')?.state.hardState).toEqual(Uint8Array.of(2))
-    expect(groups).toMatchObject([{ lastIndex: 4, uncertain: true }])
-  })
+      const [sealed, last] = framesOf(fs)
+      zeroFrom(fs, sealed!.at(-1)!)
+      overwrite(fs, last![0]!.path, new Uint8Array(last![0]!.at + 512))
+      const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+      expect((await reopened(fs)).get('g')?.state.hardState).toEqual(Uint8Array.of(2))
+      expect(groups).toMatchObject([{ lastIndex: 4, uncertain: true }])
+    },
+  )
+})
 
-  it.each([
-    ['memory', 'ENOMEM'],
-    ['permission', 'EPERM'],
-  ])('gives no entry up for lack of %s, whichever read fails', async (_, code) => {
-    const closed = await (await storeWith(3)).closed()
-    const counted = closed.afterCrash([])
-    const reads = callsOf(counted, 'read')
-    salvageStoreOn(counted, DIRECTORY, { dryRun: false })
-    const codes = new Set<string>()
-    for (const failed of reads.keys()) {
-      const fs = closed.afterCrash([])
-      let made = 0
-      fs.hook = ({ name }) => {
-        if (name === 'read' && made++ === failed) throw failure(code)
-      }
-      try {
-        salvageStoreOn(fs, DIRECTORY, { dryRun: false })
-      } catch (error) {
-        codes.add((error as { code: string }).code)
-        salvageStoreOn(fs, DIRECTORY, { dryRun: false })
-      }
-      fs.hook = undefined
-      expect((await reopened(fs)).get('g')?.state).toMatchObject({ lastIndex: 3, faulty: [] })
+it.each([
+  ['memory', 'ENOMEM'],
+  ['permission', 'EPERM'],
+])('a salvage discards no entry if any read fails for lack of %s', async (_, code) => {
+  const closed = await (await storeWith(3)).closed()
+  const counted = closed.afterCrash([])
+  const reads = callsOf(counted, 'read')
+  salvageStoreOn(counted, DIRECTORY, { dryRun: false })
+  const codes = new Set<string>()
+  for (const failed of reads.keys()) {
+    const fs = closed.afterCrash([])
+    let made = 0
+    fs.hook = ({ name }) => {
+      if (name === 'read' && made++ === failed) throw failure(code)
     }
-    expect([...codes]).toEqual([code, 'STORAGE_FAILED'])
-  })
+    try {
+      salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+    } catch (error) {
+      codes.add((error as { code: string }).code)
+      salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+    }
+    fs.hook = undefined
+    expect((await reopened(fs)).get('g')?.state).toMatchObject({ lastIndex: 3, faulty: [] })
+  }
+  expect([...codes]).toEqual([code, 'STORAGE_FAILED'])
 })

@@ -1,4 +1,4 @@
-// What verify, dump, cut and salvage report of a known store with known damage, and what a failing disk does to them.
+// What verify, dump, truncation and salvage report for a store with known damage, and how they handle a failing disk.
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { describe, expect, it } from 'vitest'
@@ -27,11 +27,11 @@ const salvage = (fs: CrashFs, dryRun = false) =>
   salvageStoreOn(fs, '/data', { dryRun, segmentBytes: 16_384 })
 const loaded = async (fs: CrashFs) => (await store({ onDamage: 'repair' }, fs)).log.load()
 
-describe('verify', () => {
+describe('verifyStore', () => {
   const findings = (fs: CrashFs): unknown[] =>
     verifyStoreOn(fs, '/data').findings.map(({ kind, position }) => [kind, position])
 
-  it('describes a sound store', async () => {
+  it('reports the owner, segments and groups of an intact store', async () => {
     const one = await storeWith(14)
     const snapshot = await snapshotAt(one.log, 5)
     await one.write({ snapshot, compactTo: 4 })
@@ -48,7 +48,7 @@ describe('verify', () => {
     })
   })
 
-  it('tells an unfinished write from damage, and writes nothing', async () => {
+  it('reports an invalid last frame as a torn write after a crash, but as damage after a clean close', async () => {
     const one = await storeWith(3)
     const [unproven, proven] = [one.crashed(), await one.closed()]
     for (const fs of [unproven, proven]) flip(fs, frameOf(3) + 8)
@@ -58,14 +58,20 @@ describe('verify', () => {
     expect([unproven.signature(), unproven.openFiles]).toEqual([before, 0])
   })
 
-  it.each([100, 4196])('finds one slot of meta that is not valid, at %d', async (at) => {
-    const fs = await closedWith(3)
-    flipIn(fs, '/data/meta', at)
-    expect(findings(fs)).toEqual([['torn', undefined]])
-    expect(findings(await (await store({}, fs)).closed())).toEqual([])
-  })
+  it.each([
+    ['first', 100],
+    ['second', 4196],
+  ])(
+    'reports an invalid slot of the meta file as a torn write if only the %s slot is invalid',
+    async (_, at) => {
+      const fs = await closedWith(3)
+      flipIn(fs, '/data/meta', at)
+      expect(findings(fs)).toEqual([['torn', undefined]])
+      expect(findings(await (await store({}, fs)).closed())).toEqual([])
+    },
+  )
 
-  it('tells what later records have replaced from what is needed', async () => {
+  it('reports a corrupt record as "replaced" if it is obsolete, and as "damage" if it is still needed', async () => {
     const one = await storeWith(4)
     await one.write({ hardState: Uint8Array.of(1) })
     await one.write({ truncateFrom: 4, append: [entry(4)], hardState: Uint8Array.of(2) })
@@ -78,14 +84,18 @@ describe('verify', () => {
   })
 
   it.each<[string, RegExp, (fs: CrashFs) => unknown]>([
-    ['a frame in a finished segment', /frame within the log/, (fs) => flip(fs, frameOf(3) + 8)],
-    ['the header of a segment', /no valid header/, (fs) => flipIn(fs, FIRST_SEGMENT, 20)],
+    [
+      'a damaged frame in a finished segment',
+      /frame within the log/,
+      (fs) => flip(fs, frameOf(3) + 8),
+    ],
+    ['a damaged segment header', /no valid header/, (fs) => flipIn(fs, FIRST_SEGMENT, 20)],
     ['a missing segment', /one between them/, (fs) => fs.unlink('/data/log/0000000002.seg')],
     ['a missing last segment', /follows is missing/, (fs) => fs.unlink('/data/log/0000000003.seg')],
     ['a missing first segment', /has gaps/, (fs) => fs.unlink(FIRST_SEGMENT)],
     ['a missing meta file', /meta cannot be read/, (fs) => fs.unlink('/data/meta')],
     [
-      'both slots of the meta file',
+      'a meta file with two damaged slots',
       /meta cannot be read/,
       (fs) => [100, 4196].map((at) => flipIn(fs, '/data/meta', at)),
     ],
@@ -94,7 +104,7 @@ describe('verify', () => {
       /entries 3 to 3 of group g are lost/,
       (fs) => [damage(fs, 'entry', 3), salvage(fs)],
     ],
-  ])('finds %s', async (_, message, change) => {
+  ])('reports %s as damage', async (_, message, change) => {
     const fs = await closedWith(30)
     change(fs)
     const [first] = verifyStoreOn(fs, '/data').findings
@@ -102,8 +112,8 @@ describe('verify', () => {
   })
 })
 
-describe('dump', () => {
-  it('lists damaged payloads too, and continues with the next segment after a damaged header', async () => {
+describe('dumpStore', () => {
+  it('continues past damaged payloads and damaged headers', async () => {
     const fs = await closedWith(13)
     damage(fs, 'entry', 2)
     flip(fs, frameOf(3) + 8)
@@ -116,14 +126,14 @@ describe('dump', () => {
   })
 })
 
-describe('a cut', () => {
+describe('a truncation', () => {
   it.each([
-    [frameOf(5) - 1, 3],
-    [frameOf(5), 4],
-    [frameOf(6) - 1, 4],
-    [frameOf(13) - 1, 11],
-    [frameOf(13), 12],
-  ])('at %d keeps the entries up to %d', async (truncateAt, last) => {
+    ['the last byte of entry 4 keeps entries 1 to 3', frameOf(5) - 1, 3],
+    ['the first byte of entry 5 keeps entries 1 to 4', frameOf(5), 4],
+    ['the last byte of entry 5 keeps entries 1 to 4', frameOf(6) - 1, 4],
+    ['the last byte of a segment’s last entry removes that entry', frameOf(13) - 1, 11],
+    ['the start of the second segment keeps all entries of the first', frameOf(13), 12],
+  ])('at %s', async (_, truncateAt, last) => {
     const fs = await closedWith(14)
     const position = frameOf(last + 1)
     expect(repairStoreOn(fs, '/data', truncateAt)).toMatchObject({
@@ -135,7 +145,7 @@ describe('a cut', () => {
     await one.append(last + 1, last + 1)
   })
 
-  it('after damage ends before that, and numbers the files of each further cut', async () => {
+  it('beyond a damaged frame ends the log at the damaged frame', async () => {
     const fs = await closedWith(9)
     flip(fs, frameOf(4) + 8)
     const reports = [0, 1, 2].map(() => repairStoreOn(fs, '/data', frameOf(8)))
@@ -147,7 +157,7 @@ describe('a cut', () => {
     )
   })
 
-  it('before the start of the log changes nothing', async () => {
+  it('before the start of the log is refused and changes nothing', async () => {
     const fs = await closedWith(14)
     fs.unlink(FIRST_SEGMENT)
     const before = fs.signature()
@@ -161,7 +171,7 @@ describe('a cut', () => {
 describe('a salvage', () => {
   const group = { id: 'g', firstIndex: 1, lastIndex: 6, faulty: [], uncertain: false }
 
-  it('in a dry run names a lost frame and its entry, and writes nothing', async () => {
+  it('in a dry run reports a lost frame and its entry, and writes nothing', async () => {
     const one = await store()
     await one.write({ append: [entry(1)], hardState: Uint8Array.of(1) })
     const fs = await (await one.append(2, 6)).closed()
@@ -177,7 +187,7 @@ describe('a salvage', () => {
     expect(fs.signature()).toBe(before)
   })
 
-  it('calls a group uncertain whose last acknowledged write is lost', async () => {
+  it('reports a group as uncertain if its last acknowledged write is lost', async () => {
     const fs = await closedWith(6)
     flip(fs, frameOf(6) + 8)
     expect(salvage(fs)).toMatchObject({
@@ -186,16 +196,20 @@ describe('a salvage', () => {
     })
   })
 
-  it('does not take an unfinished write for a loss', async () => {
+  it('does not report an unfinished write as a loss', async () => {
     const fs = (await storeWith(7)).crashed()
     flip(fs, frameOf(7) + 8)
     expect(salvage(fs)).toMatchObject({ lost: [], groups: [group] })
   })
 
   it.each([
-    ['its second copy', false, 2],
-    ['no second copy', true, 1],
-  ])('of a damaged vote with %s is uncertain: %s', async (_, uncertain, vote) => {
+    ['restores a damaged vote from its copy in the meta file', false, 2],
+    [
+      'reports a group as uncertain if its last vote is damaged and the meta file is missing',
+      true,
+      1,
+    ],
+  ])('%s', async (_, uncertain, vote) => {
     const one = await storeWith(6)
     for (const value of [1, 2]) await one.write({ hardState: Uint8Array.of(value) })
     const fs = await one.closed()
@@ -205,7 +219,7 @@ describe('a salvage', () => {
     expect((await loaded(fs)).hardState).toEqual(Uint8Array.of(vote))
   })
 
-  it('drops a group without its state, and counts it', async () => {
+  it('drops a group whose state record is lost, and counts it in namelessGroups', async () => {
     const one = await storeWith(6)
     await one.storage.group('h', ALGORITHM).write({ seq: 1, append: [entry(1)] })
     const fs = await one.closed()
@@ -214,7 +228,7 @@ describe('a salvage', () => {
     expect((await store({}, fs)).storage.groups()).toEqual([{ id: 'h', algorithm: ALGORITHM }])
   })
 
-  it('keeps all that a sound log has, durably', async () => {
+  it('of an intact log durably keeps all of its content', async () => {
     const one = await storeWith(20)
     await one.write({ snapshot: await snapshotAt(one.log, 5), compactTo: 4 })
     const last = { ...entry(18, 9), epoch: 2, kind: 'membership' } as const
@@ -225,7 +239,7 @@ describe('a salvage', () => {
     expect(await loaded(fs.afterCrash([]))).toEqual(before)
   })
 
-  it('keeps the epoch of each damaged entry, also if it is repeated', async () => {
+  it('keeps the epoch of each damaged entry, even when run twice', async () => {
     const one = await store()
     for (const [at, epoch] of [1, 1, 2, 2, 5].entries())
       await one.write({ append: [{ ...entry(at + 1), epoch }] })
@@ -239,7 +253,7 @@ describe('a salvage', () => {
     }
   })
 
-  it('needs a store, and a segment of it', async () => {
+  it('refuses a directory without a store, and a store without a readable segment', async () => {
     const empty = crashFs()
     empty.mkdir('/data')
     expect(() => salvage(empty)).toThrow(expect.objectContaining({ code: 'INVALID_ARGUMENT' }))
@@ -251,11 +265,11 @@ describe('a salvage', () => {
 })
 
 it.each<[string, (fs: CrashFs) => unknown]>([
-  ['verify', (fs) => verifyStoreOn(fs, '/data')],
-  ['dump', (fs) => dumpStoreOn(fs, '/data', () => {})],
-  ['a cut', (fs) => repairStoreOn(fs, '/data', frameOf(3))],
+  ['verifyStore', (fs) => verifyStoreOn(fs, '/data')],
+  ['dumpStore', (fs) => dumpStoreOn(fs, '/data', () => {})],
+  ['a truncation', (fs) => repairStoreOn(fs, '/data', frameOf(3))],
   ['a salvage', (fs) => salvage(fs)],
-])('%s leaves no file open, whichever call fails', async (_, run) => {
+])('%s leaves no file open, whichever file system call fails', async (_, run) => {
   const sound = await closedWith(13)
   for (const call of ['open', 'read', 'writev', 'sync', 'rename', 'syncDir', 'readdir'] as const) {
     const counted = sound.afterCrash([])
@@ -278,15 +292,15 @@ it.each<[string, (fs: CrashFs) => unknown]>([
 })
 
 it.each([
-  ['EMFILE', 'run it again'],
-  ['ENOMEM', 'run it again'],
-  ['EIO', 'a sound disk'],
-])('names the remedy for %s', (code, remedy) => {
+  ['EMFILE', 'another attempt', 'run it again'],
+  ['ENOMEM', 'another attempt', 'run it again'],
+  ['EIO', 'using a healthy disk', 'a sound disk'],
+])('an offline tool that fails with %s advises %s', (code, _, remedy) => {
   const message = expect.stringContaining(remedy)
   expect(toolFailed('/data', failure(code))).toMatchObject({ code: 'STORAGE_FAILED', message })
 })
 
-it('names the remedy for a failed allocation', () => {
+it('an offline tool that cannot allocate a buffer names memory as the cause', () => {
   const error = toolFailed('/data', new RangeError('Array buffer allocation failed'))
   expect(error).toMatchObject({ code: 'STORAGE_FAILED', message: expect.stringMatching(/memory/) })
 })

@@ -124,7 +124,7 @@ async function damageWhileOpen(fs: CrashFs, clock: ManualClock, meta: SnapshotMe
 const errors = (watch: Watch) => watch.lines.filter(({ level }) => level === 'error')
 
 describe('verifyStore', () => {
-  it('checks both snapshots of a group, and says what a start makes of each', async () => {
+  it('reports damage in both the newest snapshot and the fallback snapshot', async () => {
     const { fs, storage, log, older, newer } = await inUse()
     await log.close()
     await storage.close()
@@ -151,7 +151,10 @@ describe('a snapshot that a read has found damaged', () => {
     return use
   }
 
-  it.each([20, 30])('does not become the fallback of another at index %s', async (index) => {
+  it.each([
+    ['the same', 20],
+    ['a later', 30],
+  ])('does not become the fallback of a new snapshot at %s index', async (_, index) => {
     const { fs, storage, log, seq } = await unreadable()
     const next = await snapshotAt(log, index, 1)
     await log.write({ seq, append: [], snapshot: next, compactTo: index })
@@ -162,7 +165,7 @@ describe('a snapshot that a read has found damaged', () => {
     await storage.close()
   })
 
-  it('is a fallback again once it is rewritten', async () => {
+  it('can serve as a fallback again once it is rewritten', async () => {
     const { fs, storage, log, seq } = await unreadable()
     await log.write({ seq, append: [], snapshot: await snapshotAt(log, 20) })
     const next = await snapshotAt(log, 30)
@@ -175,7 +178,7 @@ describe('a snapshot that a read has found damaged', () => {
 })
 
 describe('the scrubber', () => {
-  it('reads snapshots again and again, at the same pace as the log', async () => {
+  it('reads snapshots repeatedly, within the configured rate', async () => {
     const { clock, watch, storage, log, fs } = await inUse()
     await clock.pass(ROUND_MS)
     const read = watch.sum('quorate_storage_scrubbed_bytes_total')
@@ -193,7 +196,7 @@ describe('the scrubber', () => {
     ['first chunk', 70],
     ['last chunk', 290_000],
     ['footer', -14],
-  ])('sets the newest snapshot aside if its %s is damaged, and logs that once', async (_, at) => {
+  ])('renames the newest snapshot to .corrupt if its %s is damaged', async (_, at) => {
     const { fs, clock, watch, storage, log, older, newer, seq } = await inUse()
     flip(fs, newer, at)
     await clock.pass(2 * ROUND_MS)
@@ -216,7 +219,7 @@ describe('the scrubber', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('keeps the fallback until there is a new snapshot, and never makes the damaged one the fallback', async () => {
+  it('prevents a damaged snapshot from becoming the fallback of the next snapshot', async () => {
     const { fs, clock, watch, storage, log, newer, seq } = await inUse()
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)
@@ -238,20 +241,23 @@ describe('the scrubber', () => {
   it.each([
     ['before', 0],
     ['after', 10_000],
-  ])('does not judge a rewritten snapshot by its old file, with the batch %s', async (_, ms) => {
-    const { fs, clock, storage, log, newer, seq } = await inUse()
-    await damageWhileOpen(fs, clock, newer)
-    expect(storage.damagedSnapshots).toEqual([])
-    const again = await snapshotAt(log, 20)
-    await clock.pass(ms)
-    await log.write({ seq, append: [], snapshot: again })
-    await clock.pass(10_000)
-    expect(storage.damagedSnapshots).toEqual([])
-    expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
-    await storage.close()
-  })
+  ])(
+    'ignores damage in a snapshot file that is replaced during a scan, with the replacement recorded %s the scan resumes',
+    async (_, ms) => {
+      const { fs, clock, storage, log, newer, seq } = await inUse()
+      await damageWhileOpen(fs, clock, newer)
+      expect(storage.damagedSnapshots).toEqual([])
+      const again = await snapshotAt(log, 20)
+      await clock.pass(ms)
+      await log.write({ seq, append: [], snapshot: again })
+      await clock.pass(10_000)
+      expect(storage.damagedSnapshots).toEqual([])
+      expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
+      await storage.close()
+    },
+  )
 
-  it('reports a snapshot whose rewrite has failed', async () => {
+  it('still reports a damaged snapshot if the attempt to rewrite it has failed', async () => {
     const { fs, clock, storage, log, newer } = await inUse()
     flip(fs, newer, 5000)
     failing(fs, 'rename', 'ENOSPC', /\.part$/)
@@ -261,7 +267,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('reports a snapshot that was finished twice and named once', async () => {
+  it('reports damage in a snapshot that was written twice but recorded in the log only once', async () => {
     const { fs, clock, storage, log, seq } = await inUse()
     await snapshotAt(log, 30)
     const snapshot = await snapshotAt(log, 30)
@@ -272,7 +278,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('judges a rewritten snapshot that gets no batch by its new file', async () => {
+  it('checks the new file of a rewritten snapshot even if the log does not record the rewrite', async () => {
     const { fs, clock, storage, log, newer } = await inUse()
     await damageWhileOpen(fs, clock, newer)
     log.discardSnapshot?.((await snapshotAt(log, 20)).id)
@@ -284,7 +290,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('reports a rewritten snapshot that gets no batch only once it is damaged again', async () => {
+  it('stops reporting a damaged snapshot that is rewritten', async () => {
     const { fs, clock, storage, log, newer } = await inUse()
     for (let round = 0; round < 2; round++) {
       flip(fs, newer, 5000)
@@ -298,7 +304,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('does not take a snapshot for its own fallback', async () => {
+  it('does not treat a rewritten snapshot as its own fallback', async () => {
     const { fs, clock, storage, log, newer, seq } = await inUse()
     const other = await snapshotAt(log, 20, 1)
     await log.write({ seq, append: [], snapshot: other })
@@ -311,7 +317,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('drops a damaged fallback, and the next snapshot has an intact fallback again', async () => {
+  it('drops a damaged fallback snapshot and keeps the newest snapshot', async () => {
     const { fs, clock, watch, storage, log, older, newer, seq } = await inUse()
     flip(fs, older, 5000)
     await clock.pass(2 * ROUND_MS)
@@ -328,7 +334,7 @@ describe('the scrubber', () => {
     expect(fs.readdir(FOLDER).join()).toContain(newer.id)
   })
 
-  it('keeps the unreadable fallback of a damaged snapshot, and logs that none is left', async () => {
+  it('keeps the unreadable fallback snapshot if the newest snapshot is damaged too', async () => {
     const { fs, clock, watch, storage, newer } = await inUse()
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)
@@ -343,7 +349,7 @@ describe('the scrubber', () => {
   })
 
   it.each(['EIO', 'ENOSPC'])(
-    'keeps the newest snapshot if the loss of its fallback cannot be recorded: %s',
+    'keeps the newest snapshot if recording the loss of its fallback fails with %s',
     async (code) => {
       const { fs, clock, storage, newer } = await inUse()
       fs.hook = ({ name, path }) => {
@@ -358,7 +364,7 @@ describe('the scrubber', () => {
     },
   )
 
-  it('lets a salvage find the sound one where the log has lost which were damaged', async () => {
+  it('leaves a salvageable store even if its record of a damaged snapshot is lost', async () => {
     const { fs, clock, storage, log, newer, seq } = await inUse()
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)
@@ -374,7 +380,7 @@ describe('the scrubber', () => {
     expect(await started(fs)).toBe('10 and 31 entries from 11')
   })
 
-  it('logs that the only snapshot has no fallback, and keeps its file for inspection', async () => {
+  it('keeps the file of a damaged snapshot that has no fallback', async () => {
     const { fs, clock, watch, storage, log, newer, seq } = await inUse(1)
     flip(fs, newer, 5000)
     await clock.pass(2 * ROUND_MS)
@@ -398,20 +404,23 @@ describe('the scrubber', () => {
     ['open', 'ENOENT', 'damaged', 1],
     ['read', 'EIO', 'damaged', 1],
     ['open', 'EBADMSG', 'damaged', 1],
-    ['open', 'EMFILE', 'not there to be judged now', 0],
-  ] as const)('takes one whose %s fails with %s for %s', async (name, code, _, damaged) => {
-    const { fs, clock, storage, newer } = await inUse()
-    const path = fileOf(fs, newer)
-    fs.hook = (call: FsCall) => {
-      if (call.name === name && call.path === path) throw Object.assign(new Error(code), { code })
-    }
-    await clock.pass(ROUND_MS)
-    fs.hook = undefined
-    expect(storage.damagedSnapshots).toHaveLength(damaged)
-    await storage.close()
-  })
+    ['open', 'EMFILE', 'not damaged', 0],
+  ] as const)(
+    'treats a snapshot whose %s call fails with %s as %s',
+    async (name, code, _, damaged) => {
+      const { fs, clock, storage, newer } = await inUse()
+      const path = fileOf(fs, newer)
+      fs.hook = (call: FsCall) => {
+        if (call.name === name && call.path === path) throw Object.assign(new Error(code), { code })
+      }
+      await clock.pass(ROUND_MS)
+      fs.hook = undefined
+      expect(storage.damagedSnapshots).toHaveLength(damaged)
+      await storage.close()
+    },
+  )
 
-  it('gives none up whose chunk cannot be read for lack of memory', async () => {
+  it('does not discard a snapshot that cannot be read for lack of memory', async () => {
     const { fs, clock, watch, storage } = await inUse()
     const files = fs.readdir(FOLDER)
     failingAt(fs, 5000, 'ENOMEM')
@@ -422,7 +431,7 @@ describe('the scrubber', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('says nothing of what is replaced or dropped while it is read', async () => {
+  it('does not report a snapshot that is replaced or dropped while it is being read', async () => {
     const { fs, clock, watch, storage, log, older, seq } = await inUse()
     flip(fs, older, 299_000)
     // The first chunk of it has been read.
@@ -439,7 +448,7 @@ describe('the scrubber', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('leaves a store that starts, whatever crashes while a snapshot is set aside', async () => {
+  it('leaves a recoverable store if a crash interrupts the renaming of a damaged snapshot', async () => {
     for (const which of ['newer', 'older'] as const) {
       const use = await inUse()
       const { fs, clock, storage } = use
@@ -461,7 +470,7 @@ describe('the scrubber', () => {
     }
   })
 
-  it('retries if the disk was too full to record the damage', async () => {
+  it('retries recording a damaged snapshot if the disk was full at the first attempt', async () => {
     const { fs, clock, watch, storage, log, newer, seq } = await inUse()
     flip(fs, newer, 5000)
     const { freeBytes } = fs
@@ -486,7 +495,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('remembers the damage after the segment with its record is collected', async () => {
+  it('remembers a damaged snapshot after garbage collection removes the segment that recorded the damage', async () => {
     const { fs, clock, storage, log, newer, seq } = await inUse(2, { segmentBytes: 32_768 })
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)

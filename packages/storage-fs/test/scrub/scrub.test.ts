@@ -68,8 +68,8 @@ describe('the scrubber', () => {
 
   it.each([
     ['the payload of an entry', 32 + 500],
-    ['the header of its record', 16],
-    ['the header of its frame', -48 + 8],
+    ['the record header of an entry', 16],
+    ['the frame header of an entry', -48 + 8],
   ])('notices damage of %s, and logs it once', async (_, at) => {
     const { fs, clock, watch, storage, log } = await filled()
     damage(fs, 5, at)
@@ -87,22 +87,22 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it.each(['halt', 'repair'] as const)(
-    'lets a damaged group be loaded again only for a repair: %s',
-    async (onDamage) => {
-      const { fs, clock, storage, log } = await filled({ onDamage })
-      damage(fs, 5, 32)
-      await clock.pass(120_000)
-      await log.close()
-      const loaded = storage.group('g', ALGORITHM).load()
-      expect(await loaded.catch((error: unknown) => error)).toMatchObject(
-        onDamage === 'halt' ? { code: 'STORAGE_CORRUPT' } : { faulty: [{ first: 5, last: 5 }] },
-      )
-      await storage.close()
-    },
-  )
+  it.each([
+    ['unloadable', 'halt'],
+    ['loadable', 'repair'],
+  ] as const)('leaves a damaged group %s if onDamage is "%s"', async (_, onDamage) => {
+    const { fs, clock, storage, log } = await filled({ onDamage })
+    damage(fs, 5, 32)
+    await clock.pass(120_000)
+    await log.close()
+    const loaded = storage.group('g', ALGORITHM).load()
+    expect(await loaded.catch((error: unknown) => error)).toMatchObject(
+      onDamage === 'halt' ? { code: 'STORAGE_CORRUPT' } : { faulty: [{ first: 5, last: 5 }] },
+    )
+    await storage.close()
+  })
 
-  it('reaches the snapshots where the log grows faster than it is read', async () => {
+  it('checks the snapshots even if the log grows faster than it is scrubbed', async () => {
     const { fs, clock, storage, log } = await filled()
     const snapshot = await snapshotAt(log, 60)
     await log.write({ seq: 61, append: [], snapshot })
@@ -140,7 +140,7 @@ describe('the scrubber', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('continues while segments are removed', async () => {
+  it('reports no damage when segments are removed while it runs', async () => {
     const { fs, clock, watch, storage, log } = await filled()
     const membership = {
       version: 1,
@@ -186,7 +186,7 @@ describe('the scrubber', () => {
     expect(watch.sum('quorate_storage_damage_total')).toBe(0)
   })
 
-  it('reads nothing where it is turned off', async () => {
+  it('reads nothing if scrubBytesPerSecond is 0', async () => {
     const { clock, watch, storage } = await filled({ scrubBytesPerSecond: 0 })
     await clock.pass(60_000)
     expect(watch.sum('quorate_storage_scrubbed_bytes_total')).toBe(0)
@@ -194,7 +194,7 @@ describe('the scrubber', () => {
   })
 })
 
-it('a sector that cannot be read costs only its entry, not those that are read with it', async () => {
+it('an unreadable sector makes only its own entry faulty, not other entries in the same read', async () => {
   const one = new Store({ onDamage: 'repair' })
   failingAt(one.fs, 4096 + 3.5 * FRAME_BYTES, 'EIO')
   await (await one.open()).append(1, 5)
@@ -206,7 +206,7 @@ it('a sector that cannot be read costs only its entry, not those that are read w
 })
 
 describe('the metrics', () => {
-  it('have these names, which dashboards rely on', async () => {
+  it('keep the names that dashboards rely on, and count syncs and written bytes', async () => {
     const { watch, storage } = await filled()
     expect([...watch.kinds].sort(([a], [b]) => (a < b ? -1 : 1))).toEqual([
       ['quorate_storage_ballast_bytes', 'gauge'],
@@ -228,15 +228,18 @@ describe('the metrics', () => {
   })
 })
 
-it.each(['seg', 'snap'])('the scrubber goes on after a failed close: %s', async (kind) => {
-  const one = await storeWith(20, { scrubBytesPerSecond: 1_048_576 })
-  await one.write({ snapshot: await snapshotAt(one.log, 1) })
-  failing(one.fs, 'close', 'EIO', new RegExp(`\\.${kind}$`))
-  await one.clock.pass(2000)
-  const scrubbed = one.watch.sum('quorate_storage_scrubbed_bytes_total')
-  await one.clock.pass(2000)
-  expect(one.watch.sum('quorate_storage_scrubbed_bytes_total')).toBeGreaterThan(scrubbed)
-  one.fs.hook = undefined
-  await one.storage.close()
-  expect(one.fs.openFiles).toBe(0)
-})
+it.each(['seg', 'snap'])(
+  'the scrubber continues after it fails to close a .%s file',
+  async (kind) => {
+    const one = await storeWith(20, { scrubBytesPerSecond: 1_048_576 })
+    await one.write({ snapshot: await snapshotAt(one.log, 1) })
+    failing(one.fs, 'close', 'EIO', new RegExp(`\\.${kind}$`))
+    await one.clock.pass(2000)
+    const scrubbed = one.watch.sum('quorate_storage_scrubbed_bytes_total')
+    await one.clock.pass(2000)
+    expect(one.watch.sum('quorate_storage_scrubbed_bytes_total')).toBeGreaterThan(scrubbed)
+    one.fs.hook = undefined
+    await one.storage.close()
+    expect(one.fs.openFiles).toBe(0)
+  },
+)

@@ -6,7 +6,7 @@ import { snapshotAt } from '../support/samples.ts'
 import { Store } from '../support/stores.ts'
 import { contextWith } from '../support/crash-run.ts'
 
-it('takes a turn after each MiB of the snapshots that it checks', async () => {
+it('startup yields to the event loop after verifying each MiB of snapshot data', async () => {
   const first = await (await new Store().open()).append(1, 1)
   await first.write({ snapshot: await snapshotAt(first.log, 1, 5 * 2 ** 20) })
   await first.storage.close()

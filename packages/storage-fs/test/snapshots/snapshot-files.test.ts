@@ -17,7 +17,7 @@ import {
 } from '../support/samples.ts'
 import { Store, store, storeWith, underQuota } from '../support/stores.ts'
 
-describe('on a disk without a byte left', () => {
+describe('on a completely full disk,', () => {
   async function onFullDisk(ballastBytes: number) {
     const fs = crashFs()
     const storage = await opened(fs, { ballastBytes })
@@ -28,14 +28,14 @@ describe('on a disk without a byte left', () => {
     return { fs, storage, log }
   }
 
-  it('a snapshot uses the space of the ballast', async () => {
+  it('a snapshot succeeds by using the space of the ballast file', async () => {
     const { fs, storage, log } = await onFullDisk(600_000)
     expect(fs.readdir('/data')).toContain('ballast')
     expect((await snapshotAt(log, 1, 1000)).sizeBytes).toBe(1000)
     await storage.close()
   })
 
-  it('no file remains or stays open if there is no ballast', async () => {
+  it('a snapshot that fails leaves no partial or open file', async () => {
     const { fs, storage, log } = await onFullDisk(0)
     const before = fs.openFiles
     for (let attempt = 0; attempt < 5; attempt++)
@@ -45,7 +45,7 @@ describe('on a disk without a byte left', () => {
     await storage.close()
   })
 
-  it('a suspended transfer keeps as much as fits', async () => {
+  it('a suspended snapshot transfer whose data did not fit restarts from offset 0', async () => {
     const { fs, storage, log } = await onFullDisk(0)
     const before = fs.openFiles
     fs.freeBytes = 1000
@@ -62,7 +62,7 @@ describe('on a disk without a byte left', () => {
     await storage.close()
   })
 
-  it('a transfer continues at its offset after a write that found no room', async () => {
+  it('a snapshot transfer resumes at its offset after a write has failed with NO_SPACE', async () => {
     const { fs, storage, log } = await onFullDisk(0)
     fs.freeBytes = 1000
     const bytes = new Uint8Array(300_000).fill(7)
@@ -81,7 +81,7 @@ describe('on a disk without a byte left', () => {
   })
 })
 
-describe('a transfer that is interrupted', () => {
+describe('an interrupted snapshot transfer', () => {
   const partial = (fs: CrashFs): readonly string[] =>
     fs.readdir('/data/snapshots').filter((name) => name.endsWith('.part'))
 
@@ -94,7 +94,7 @@ describe('a transfer that is interrupted', () => {
     return offset
   }
 
-  it('stays until another transfer begins, or a newer snapshot is recorded', async () => {
+  it('keeps its partial file until another transfer begins or a newer snapshot is recorded', async () => {
     const fs = crashFs()
     const storage = await opened(fs)
     const log = storage.group('g', ALGORITHM)
@@ -110,7 +110,7 @@ describe('a transfer that is interrupted', () => {
     await storage.close()
   })
 
-  it('outlives a restart, unless there are several', async () => {
+  it('keeps its partial file across a restart, unless there are several partial files', async () => {
     const fs = crashFs()
     const first = await opened(fs)
     const log = first.group('g', ALGORITHM)
@@ -127,7 +127,7 @@ describe('a transfer that is interrupted', () => {
   })
 
   it.each(['close', 'kill'])(
-    'gives a full disk its room back at the start after a %s',
+    'loses its partial file if the storage restarts on a full disk after a %s',
     async (end) => {
       const { fs, storage, log } = await storeWith(1, { ballastBytes: 0 })
       await interrupted(log, 10)
@@ -142,9 +142,9 @@ describe('a transfer that is interrupted', () => {
   )
 
   it.each([
-    ['goes once the disk is nearly full', 0, []],
-    ['stays while there is room', 1e6, ['1.s10.part']],
-  ])('is kept at a start, and %s', async (_name, freeBytes, expected) => {
+    ['loses its partial file once the disk is nearly full', 0, []],
+    ['keeps its partial file while there is enough disk space', 1e6, ['1.s10.part']],
+  ])('from before a restart %s', async (_name, freeBytes, expected) => {
     const first = await storeWith(1)
     await interrupted(first.log, 10)
     const again = await store({ lowWaterBytes: 65_536 }, await first.closed())
@@ -155,7 +155,7 @@ describe('a transfer that is interrupted', () => {
     expect([again.storage.spaceLow, partial(again.fs)]).toEqual([false, expected])
   })
 
-  it('is deleted if the log needs its space under a full quota', async () => {
+  it('loses its partial file if the log needs the space because the disk quota is full', async () => {
     const host = await storeWith(1, { ballastBytes: 0 })
     await interrupted(host.log, 10)
     underQuota(host.fs)
@@ -167,7 +167,7 @@ describe('a transfer that is interrupted', () => {
     await host.log.write(batch)
   })
 
-  it('is deleted if a start needs its space under a full quota', async () => {
+  it('loses its partial file if startup needs the space because the disk quota is full', async () => {
     const { fs, log } = await storeWith(1, { ballastBytes: 0 })
     await interrupted(log, 10)
     fs.endProcess()
@@ -179,7 +179,7 @@ describe('a transfer that is interrupted', () => {
     expect((await again.log.load()).lastIndex).toBe(1)
   })
 
-  it('stays on a nearly full disk only while it is continued', async () => {
+  it('loses its partial file after a few idle minutes on a nearly full disk', async () => {
     const { fs, clock, log } = await storeWith(1, { lowWaterBytes: 65_536 })
     await interrupted(log, 10)
     fs.freeBytes = 0
@@ -193,7 +193,7 @@ describe('a transfer that is interrupted', () => {
     expect(partial(fs)).toEqual([])
   })
 
-  it('lets other work run while a large part is checked, and keeps it at a close then', async () => {
+  it('keeps its partial file if the storage closes while that file is being verified', async () => {
     const host = new Store()
     let between = (): unknown => undefined
     host.adapt = (pipe) => {
@@ -216,7 +216,7 @@ describe('a transfer that is interrupted', () => {
   })
 })
 
-it('keeps the file of a snapshot whose batch follows that of another one at the same index', async () => {
+it('recording a snapshot in the log does not delete a second snapshot at the same index', async () => {
   const fs = crashFs()
   const storage = await opened(fs)
   const log = storage.group('g', ALGORITHM)
@@ -229,7 +229,7 @@ it('keeps the file of a snapshot whose batch follows that of another one at the 
   await again.close()
 })
 
-it('keeps the file of a snapshot that a pending batch names a second time', async () => {
+it('the file of a superseded snapshot is kept if a queued write makes it the current snapshot again', async () => {
   const one = await store()
   const snapshots: SnapshotMeta[] = []
   for (const bytes of [1, 2, 3]) snapshots.push(await snapshotAt(one.log, 5, bytes))
@@ -241,7 +241,7 @@ it('keeps the file of a snapshot that a pending batch names a second time', asyn
   await again.storage.close()
 })
 
-it('keeps the file of a snapshot that was finished twice for its second batch', async () => {
+it('if a snapshot is written twice, its file survives the cleanup between the two writes that record it', async () => {
   const one = await store()
   const snapshots: SnapshotMeta[] = []
   for (const bytes of [1, 2, 3, 1]) snapshots.push(await snapshotAt(one.log, 5, bytes))
@@ -252,9 +252,12 @@ it('keeps the file of a snapshot that was finished twice for its second batch', 
   await again.storage.close()
 })
 
-it.each([true, false])(
-  'a writer that outlives its storage leaves the files of the next one alone, with keep: %s',
-  async (keep) => {
+it.each([
+  ['with', true],
+  ['without', false],
+])(
+  'closing a snapshot writer %s the keep option after its storage was reopened does not touch the new files',
+  async (_, keep) => {
     const target = { index: 9, epoch: 1, membership: MEMBERSHIP, id: 'theirs' }
     const first = await storeWith(1)
     const late = await first.log.snapshotWriter(target)
@@ -272,7 +275,7 @@ it.each([true, false])(
   },
 )
 
-it('discards only the file of a snapshot that no batch has named', async () => {
+it('discardSnapshot deletes a snapshot file only if the log has not recorded the snapshot', async () => {
   const fs = crashFs()
   const storage = await opened(fs)
   const log = storage.group('g', ALGORITHM)
@@ -289,7 +292,7 @@ it('discards only the file of a snapshot that no batch has named', async () => {
   await storage.close()
 })
 
-it('keeps one damaged snapshot of a group at most, and none of a group that is gone', async () => {
+it('at most one damaged snapshot file is kept per group, and none for a dropped group', async () => {
   const fs = crashFs()
   let seq = 0
   let storage = await opened(fs)
@@ -324,7 +327,7 @@ describe('a snapshot that cannot be removed', () => {
   const snapshots = (fs: CrashFs): readonly string[] =>
     fs.readdir('/data/snapshots').filter((name) => name.endsWith('.snap'))
 
-  it('blocks no write, drop or start, and no removal of other files', async () => {
+  it('blocks no write, group drop, startup or removal of other files', async () => {
     const fs = crashFs()
     let storage = await opened(fs)
     let log = storage.group('g', ALGORITHM)
@@ -356,9 +359,12 @@ describe('a snapshot that cannot be removed', () => {
   })
 })
 
-it.each([300_000, undefined])(
-  'a transfer does not rely on a part whose sync has failed, with a size of %s',
-  async (sizeBytes) => {
+it.each([
+  ['known', 300_000],
+  ['unknown', undefined],
+])(
+  'a retried snapshot transfer of %s size does not reuse a partial file whose sync has failed',
+  async (_, sizeBytes) => {
     const one = await storeWith(1)
     const bytes = new Uint8Array(300_000).fill(7)
     const position = { index: 9, epoch: 1, membership: MEMBERSHIP, id: 'theirs' }

@@ -37,15 +37,15 @@ async function startedFrom(one: Store): Promise<number | undefined> {
   return snapshot?.index
 }
 
-describe('a start brings a sound snapshot back', () => {
-  it('where the one before it is damaged', async () => {
+describe('recovery restores an intact snapshot that was set aside after a temporary read error,', () => {
+  it('if the previous snapshot is damaged', async () => {
     const { one, older, newer } = await inUse()
     await setAside(one, newer)
     flipIn(one.fs, older, 200)
     expect(await startedFrom(one)).toBe(20)
   })
 
-  it('where failed reads have also cost entries that the one before it needs', async () => {
+  it('if entries that the previous snapshot needs are lost', async () => {
     const { one, newer } = await inUse()
     await setAside(one, newer)
     failing(one.fs, 'read', 'EIO', /0{9}1\.seg/)
@@ -55,14 +55,14 @@ describe('a start brings a sound snapshot back', () => {
     expect(await startedFrom(one)).toBe(20)
   })
 
-  it('where the log still names it as the fallback of a damaged one', async () => {
+  it('if it is the older snapshot and the newer one is damaged', async () => {
     const { one, older, newer } = await inUse()
     await setAside(one, older, false)
     flipIn(one.fs, newer, 200)
     expect(await startedFrom(one)).toBe(5)
   })
 
-  it('by deleting the ballast, if the disk has no space for the rename', async () => {
+  it('even if the rename needs disk space that only the ballast file can provide', async () => {
     const { one, newer } = await inUse()
     await setAside(one, newer)
     const fs = await one.closed()
@@ -76,7 +76,7 @@ describe('a start brings a sound snapshot back', () => {
     expect((await log.load()).snapshot?.index).toBe(20)
   })
 
-  it('that the log still names as the fallback, before the newest is set aside for it', async () => {
+  it('even if it is only the fallback of an intact snapshot', async () => {
     const { one, older, newer } = await inUse()
     await setAside(one, older, false)
     const again = await store({}, await one.closed())
@@ -91,8 +91,11 @@ describe('a start brings a sound snapshot back', () => {
   })
 })
 
-describe('a snapshot that was brought back', () => {
-  it.each([1, 2])('is the fallback of the next one, after %i starts', async (starts) => {
+describe('a snapshot that was set aside after a temporary read error', () => {
+  it.each([
+    ['one restart', 1],
+    ['two restarts', 2],
+  ])('is restored, and becomes the fallback of the next snapshot after %s', async (_, starts) => {
     const { one, older, newer } = await inUse()
     await setAside(one, newer)
     flipIn(one.fs, older, 200)
@@ -105,7 +108,7 @@ describe('a snapshot that was brought back', () => {
     expect(await startedFrom(again)).toBe(20)
   })
 
-  it('needs no write to the log at a start that is short of space', async () => {
+  it('is restored without a write to the log if disk space is low at startup', async () => {
     const { one, newer } = await inUse()
     await setAside(one, newer)
     const fs = await one.closed()
@@ -114,7 +117,7 @@ describe('a snapshot that was brought back', () => {
     expect((await log.load()).snapshot?.index).toBe(20)
   })
 
-  it('is used where the record of that is refused', async () => {
+  it('is restored even if the disk is too full to record that in the log', async () => {
     const { one, newer } = await inUse()
     await setAside(one, newer)
     const fs = await one.closed()
@@ -128,8 +131,8 @@ describe('a snapshot that was brought back', () => {
   })
 })
 
-describe('a check', () => {
-  it('takes a sound snapshot that was set aside as a start does, and renames nothing', async () => {
+describe('verifyStore', () => {
+  it('accepts an intact snapshot that was set aside after a temporary read error', async () => {
     const { one, older, newer } = await inUse()
     await setAside(one, newer)
     const fs = await one.closed()
@@ -142,7 +145,7 @@ describe('a check', () => {
     expect(fs.readdir('/data/snapshots')).toEqual(names)
   })
 
-  it('reports a damaged one that was set aside', async () => {
+  it('reports a snapshot that was set aside and is really damaged', async () => {
     const { one, newer } = await inUse()
     await setAside(one, newer)
     flipIn(one.fs, `${newer}.corrupt`, 200)

@@ -1,4 +1,4 @@
-// Writes wait for a collection, so it must be short with segments of the default size.
+// Writes wait for garbage collection, so each of its steps must be short with segments of the default size.
 import { createRandom } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'

@@ -49,7 +49,7 @@ const segments = (fs: CrashFs): number[] =>
     .map((name) => Number.parseInt(name, 10))
     .sort((a, b) => a - b)
 
-describe('collection', () => {
+describe('garbage collection', () => {
   /** One group writes and compacts; two wrote a little or only voted long ago; one is dropped. */
   async function run(fs: CrashFs, onDropped: () => void = () => {}): Promise<void> {
     const storage = await opened(fs)
@@ -96,7 +96,7 @@ describe('collection', () => {
     await check(fs)
   })
 
-  it('waits for a segment that cannot be changed nor removed, and goes on after it', async () => {
+  it('resumes once an immutable segment file becomes removable', async () => {
     const fs = crashFs()
     const immutable = '/data/log/0000000001.seg'
     const { open, unlink } = fs
@@ -134,7 +134,7 @@ describe('collection', () => {
     expect(segments(fs).length).toBeLessThan(6)
   })
 
-  it('keeps idle groups and restores no dropped group, wherever the power fails', async () => {
+  it('restores no dropped group and loses no idle group, wherever the power fails', async () => {
     const fs = crashFs()
     const states: CrashFs[] = []
     await run(fs, () => {
@@ -151,7 +151,7 @@ describe('collection', () => {
   })
 })
 
-describe('snapshots', () => {
+describe('the storage', () => {
   const path = (fs: CrashFs, id: string): string =>
     `/data/snapshots/${fs.readdir('/data/snapshots').find((name) => name.includes(id))}`
 
@@ -182,14 +182,14 @@ describe('snapshots', () => {
     open.close()
   }
 
-  it('are kept two at a time: the current one and its fallback', async () => {
+  it('keeps two snapshot files per group: the newest snapshot and its fallback', async () => {
     const { fs, older, newer } = await withTwo()
     const names = fs.readdir('/data/snapshots').join()
     expect([names.includes(older.id), names.includes(newer.id)]).toEqual([true, true])
     expect(fs.readdir('/data/snapshots')).toHaveLength(2)
   })
 
-  it('fall back to the older one with its log, wherever the newest is damaged, and say so', async () => {
+  it('falls back to the older snapshot if any byte of the newer snapshot is damaged', async () => {
     const { fs: sound, older, newer } = await withTwo()
     const file = sound.open(path(sound, newer.id), 'r')
     const size = file.size()
@@ -223,7 +223,7 @@ describe('snapshots', () => {
     }
   })
 
-  it('refuse to open rather than start empty, where both are damaged', async () => {
+  it('refuses to open if both snapshots of a group are damaged', async () => {
     const { fs, older, newer } = await withTwo()
     flip(fs, path(fs, newer.id), 1000)
     flip(fs, path(fs, older.id), 1000)

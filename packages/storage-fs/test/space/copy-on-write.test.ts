@@ -34,9 +34,12 @@ async function vote({ log, clock }: Store, seq: number): Promise<string> {
   return outcome
 }
 
-it.each([false, true])(
-  'deletes the ballast for a vote on a full disk (restart: %s)',
-  async (restarts) => {
+it.each([
+  ['in a running storage', false],
+  ['after a restart', true],
+])(
+  'on a full copy-on-write disk, deleting the ballast file makes space for a vote %s',
+  async (_, restarts) => {
     let one = await storeWith(3, OPTIONS)
     await one.clock.pass(2000)
     // A close frees the segment that was ready.
@@ -48,7 +51,7 @@ it.each([false, true])(
   },
 )
 
-it('continues in further segments after that, once there is room', async () => {
+it('the log continues in new segments once space is freed on a full copy-on-write disk', async () => {
   const one = await storeWith(3, OPTIONS)
   await one.clock.pass(2000)
   copyOnWrite(one.fs, 0)

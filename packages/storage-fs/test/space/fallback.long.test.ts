@@ -27,7 +27,7 @@ it('dropFallback and reclaim free the previous snapshot and its segments', async
   expect(segmentCount(fs)).toBeLessThanOrEqual(2)
 })
 
-it('keeps all acknowledged entries if power fails at any step of a drop between writes', async () => {
+it('no acknowledged entry is lost if the power fails during dropFallback and concurrent writes', async () => {
   const made = await withFallback()
   const { log, fs, storage } = made
   const states: [CrashFs, number][] = []
@@ -51,7 +51,7 @@ it('keeps all acknowledged entries if power fails at any step of a drop between 
   }
 })
 
-it('keeps the fallback of a snapshot that is known to be damaged', async () => {
+it('dropFallback keeps the previous snapshot if the newest snapshot is known to be damaged', async () => {
   const made = await withFallback()
   const snapshot = await snapshotAt(made.log, 60, 2_000)
   await made.write({ snapshot, compactTo: 60 })
@@ -64,7 +64,7 @@ it('keeps the fallback of a snapshot that is known to be damaged', async () => {
   expect(await again.log.load()).toMatchObject({ snapshot: { index: 55 }, lastIndex: 60 })
 })
 
-it('settles waiting calls and keeps the file if the disk fails', async () => {
+it('dropFallback and reclaim keep the fallback snapshot if a sync fails', async () => {
   const { log, fs, storage } = await withFallback()
   failing(fs, 'datasync', 'EIO')
   await Promise.all([log.dropFallback?.(), log.dropFallback?.(), storage.space?.reclaim()])

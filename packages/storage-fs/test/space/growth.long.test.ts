@@ -45,7 +45,7 @@ async function append(to: Store, first: number, last: number, bytes = ENTRY_BYTE
   }
 }
 
-it('a new store preallocates 3 MiB, and grows to full segments without copying entries', async () => {
+it('a new store preallocates only 3 MiB, and later segments grow to full size', async () => {
   const growing = await store(DEFAULTS, disk())
   expect(sizes(growing.fs)).toEqual({ segments: [1], spare: [1], ballast: [1] })
   await append(growing, 1, 80)
@@ -69,19 +69,19 @@ it('restarts and crashes do not enlarge a small store', async () => {
   expect([segments.at(-1), spare, ballast]).toEqual([1, [1], [1]])
 })
 
-it('segments grow although every frame is too large for the first spare', async () => {
+it('segments grow even if every write is too large for the first preallocated segment', async () => {
   const growing = await store(DEFAULTS, disk())
   await append(growing, 1, 4, 1.5 * MIB)
   expect(sizes(growing.fs).segments.at(-1)).toBe(4)
   expect(sizes(growing.fs).spare).toEqual([8])
 })
 
-it('sizes that are set apply from the start', async () => {
+it('an explicit segmentBytes disables the gradual growth of segments', async () => {
   const { fs } = await store({ ...DEFAULTS, segmentBytes: 2 * MIB }, disk())
   expect(sizes(fs)).toEqual({ segments: [2], spare: [2], ballast: [2] })
 })
 
-it('the ballast grows with snapshots, and to its full size before the volume is low on space', async () => {
+it('the ballast file reaches its full size before disk space runs low', async () => {
   const small = await store(DEFAULTS, disk())
   await small.append(1, 1)
   await small.write({ snapshot: await snapshotAt(small.log, 1, 1.5 * MIB) })
@@ -95,7 +95,7 @@ it('the ballast grows with snapshots, and to its full size before the volume is 
   expect(await ballastWith(500 * MIB)).toEqual([32])
 })
 
-it('a small ballast survives restarts under a name of its own, until it has its full size', async () => {
+it('the ballast file has a temporary name until it reaches its full size', async () => {
   const fs = await (await store(DEFAULTS)).closed()
   const names = (): string[] => fs.readdir('/data').filter((name) => name.startsWith('ballast'))
   Object.assign(fs, { freeBytes: 8 * MIB, tracks: false })
@@ -107,7 +107,7 @@ it('a small ballast survives restarts under a name of its own, until it has its 
   expect(names()).toEqual(['ballast'])
 })
 
-it('a store can compact on a volume that another program has filled in two steps', async () => {
+it('a store can still compact its log after another program has gradually filled the volume', async () => {
   const full = await store(DEFAULTS, disk())
   full.fs.freeBytes = 180 * MIB
   full.storage.space?.measure()
@@ -117,7 +117,7 @@ it('a store can compact on a volume that another program has filled in two steps
   expect(await codeOf(append(full, 21, 21))).toBe('written')
 })
 
-it('a new store on a suddenly full volume restarts, and recovers once space is freed', async () => {
+it('a new store can restart after its disk has suddenly filled up', async () => {
   const full = await store(DEFAULTS)
   full.fs.freeBytes = 0
   let next = 1
@@ -132,7 +132,7 @@ it('a new store on a suddenly full volume restarts, and recovers once space is f
   expect(sizes(fs).ballast).toEqual([8])
 })
 
-it('a ballast that cannot grow stays, and segments do not outgrow it', async () => {
+it('if the ballast file cannot be enlarged, segments do not grow beyond its size', async () => {
   const growing = await store(DEFAULTS, disk())
   growing.fs.hook = ({ name, path }) => {
     if (name === 'rename' && path.includes('ballast')) throw failure('ENOSPC')
@@ -141,9 +141,13 @@ it('a ballast that cannot grow stays, and segments do not outgrow it', async () 
   expect(sizes(growing.fs)).toEqual({ segments: [1, 1, 1, 1], spare: [1], ballast: [1] })
 })
 
-it.for([1, 5, 9, 13].flatMap((last) => [false, true].map((isQuota) => ({ last, isQuota }))))(
-  'a log that is compacted keeps working on a disk that fills after $last entries (quota: $isQuota)',
-  async ({ last, isQuota }) => {
+it.for(
+  [1, 5, 9, 13].flatMap((last) =>
+    [false, true].map((isQuota) => [isQuota ? 'quota' : 'disk', last, isQuota] as const),
+  ),
+)(
+  'a regularly compacted log stays writable if the %s fills up after entry %d',
+  async ([, last, isQuota]) => {
     const full = await store(DEFAULTS, disk())
     await append(full, 1, last)
     full.fs.freeBytes = 0
@@ -157,7 +161,7 @@ it.for([1, 5, 9, 13].flatMap((last) => [false, true].map((isQuota) => ({ last, i
   },
 )
 
-it('a power failure during growth leaves a store that starts and votes on a full disk', async () => {
+it('after a power failure during segment growth, the store starts and accepts votes on a full disk', async () => {
   const growing = await store(DEFAULTS)
   const crashes: { fs: CrashFs; acknowledged: number }[] = []
   let acknowledged = 0

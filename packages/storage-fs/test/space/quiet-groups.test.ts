@@ -28,7 +28,7 @@ it.each([
   ['two segments', 25, 900],
   ['entries that are larger than half a segment', 3, 9000],
   ['an entry that is larger than a segment', 1, 40_000],
-])('gives segments back where a quiet group needs %s', async (_what, entries, bytes) => {
+])('old segments are freed even if an idle group still needs %s', async (_what, entries, bytes) => {
   const fs = crashFs()
   fs.tracks = false
   const storage = await opened(fs)
@@ -41,7 +41,7 @@ it.each([
   expect(await entriesOfQuiet(fs)).toEqual(kept)
 })
 
-it('loses nothing of a quiet group that is moved in parts, whenever the power goes', async () => {
+it('an idle group loses no entry if the power fails at any point during garbage collection', async () => {
   const fs = crashFs()
   const storage = await opened(fs)
   await fill(storage.group('quiet', ALGORITHM), 25)
@@ -60,7 +60,7 @@ it('loses nothing of a quiet group that is moved in parts, whenever the power go
   for (const state of states) expect(await entriesOfQuiet(state)).toEqual(kept)
 })
 
-it('gives segments back where an entry cannot be read that only an older snapshot needs', async () => {
+it('old segments are freed even if an entry that only the fallback snapshot needs is unreadable', async () => {
   const fs = crashFs()
   fs.tracks = false
   let storage = await opened(fs)

@@ -20,7 +20,7 @@ async function refused(): Promise<{ one: Store; calls: string[] }> {
 }
 
 describe('a segment whose removal could not be synced', () => {
-  it('is removed later, durably before the next one', async () => {
+  it('is not removed a second time', async () => {
     const { one, calls } = await refused()
     await workOn(one.log, 120)
     expect(calls.filter((call) => call === FIRST_SEGMENT)).toHaveLength(1)
@@ -31,7 +31,7 @@ describe('a segment whose removal could not be synced', () => {
     expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ lastIndex: 120 })
   })
 
-  it('is no damage for the scrubber', async () => {
+  it('is not reported as damage by the scrubber', async () => {
     const { one, calls } = await refused()
     await workOn(one.log, 30)
     await one.clock.pass(5000)

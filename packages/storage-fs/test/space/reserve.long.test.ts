@@ -76,124 +76,142 @@ async function expectFreed(host: Store, refused: number, snapshot: SnapshotMeta)
     expect(await isWrittenSoon(host, appending(index, index + 1))).toBe(true)
 }
 
-describe.each(['disk', 'quota'])('a %s that entries fill during a snapshot', (limit) => {
-  it.each([3, 12, 30])('is freed behind %d entries of an idle group', async (entries) => {
-    const host = await withIdleGroup(entries, limit)
-    const busy = host.storage.group('busy', ALGORITHM)
-    for (let index = 1; index <= 72; index++) await busy.write(appending(index))
-    const writer = await begin(busy, 72)
-    const refused = await fill(host.log)
-    await host.clock.pass(60_000)
-    expect(await outcomes(host.log, [appending(refused)])).toEqual(['NO_SPACE'])
-    await busy.write({ seq: 73, append: [], snapshot: await writer.finish(), compactTo: 72 })
-    for (let index = refused; index < refused + 30; index++)
-      expect(await isWrittenSoon(host, appending(index))).toBe(true)
-    await expectIdleGroup(host, entries)
-  })
+describe.each(['disk', 'quota'])(
+  'if the %s fills up while a snapshot is being written, the storage',
+  (limit) => {
+    it.each([3, 12, 30])(
+      'accepts entries again after compaction, even with %d entries of an idle group in the oldest segments',
+      async (entries) => {
+        const host = await withIdleGroup(entries, limit)
+        const busy = host.storage.group('busy', ALGORITHM)
+        for (let index = 1; index <= 72; index++) await busy.write(appending(index))
+        const writer = await begin(busy, 72)
+        const refused = await fill(host.log)
+        await host.clock.pass(60_000)
+        expect(await outcomes(host.log, [appending(refused)])).toEqual(['NO_SPACE'])
+        await busy.write({ seq: 73, append: [], snapshot: await writer.finish(), compactTo: 72 })
+        for (let index = refused; index < refused + 30; index++)
+          expect(await isWrittenSoon(host, appending(index))).toBe(true)
+        await expectIdleGroup(host, entries)
+      },
+    )
 
-  it.each([0, 6])('takes the entries before the compaction, behind %d idle', async (entries) => {
-    const host = await withIdleGroup(entries, limit)
-    await host.append(1, 72)
-    const writer = await begin(host.log, 72)
-    const refused = await fill(host.log, 73)
-    const snapshot = await writer.finish()
-    const waiting = [0, 1, 2, 3, 4].map((at) => appending(refused + at))
-    const compaction = { seq: refused + 5, append: [], snapshot, compactTo: 72 }
-    expect(await outcomes(host.log, waiting)).not.toContain('written')
-    expect(await outcomes(host.log, [...waiting, compaction])).not.toContain('NO_SPACE')
-    for (let index = refused + 5; index < refused + 50; index++)
-      await host.log.write(appending(index, index + 1))
-    const { log } = await store({}, host.crashed())
-    expect(await log.load()).toMatchObject({ firstIndex: 73, lastIndex: refused + 49 })
-    await expectIdleGroup(host, entries)
-  })
+    it.each([0, 6])(
+      'accepts refused entries when they are retried with the compaction, while an idle group holds %d entries',
+      async (entries) => {
+        const host = await withIdleGroup(entries, limit)
+        await host.append(1, 72)
+        const writer = await begin(host.log, 72)
+        const refused = await fill(host.log, 73)
+        const snapshot = await writer.finish()
+        const waiting = [0, 1, 2, 3, 4].map((at) => appending(refused + at))
+        const compaction = { seq: refused + 5, append: [], snapshot, compactTo: 72 }
+        expect(await outcomes(host.log, waiting)).not.toContain('written')
+        expect(await outcomes(host.log, [...waiting, compaction])).not.toContain('NO_SPACE')
+        for (let index = refused + 5; index < refused + 50; index++)
+          await host.log.write(appending(index, index + 1))
+        const { log } = await store({}, host.crashed())
+        expect(await log.load()).toMatchObject({ firstIndex: 73, lastIndex: refused + 49 })
+        await expectIdleGroup(host, entries)
+      },
+    )
 
-  it('is freed behind whole segments of an idle group after the waiting entries', async () => {
-    const host = await withIdleGroup(30, limit)
-    await host.append(1, 72)
-    const writer = await begin(host.log, 72)
-    const refused = await fill(host.log, 73)
-    await expectFreed(host, refused, await writer.finish())
-    await expectIdleGroup(host, 30)
-  })
+    it('accepts entries again after compaction, even if an idle group occupies whole segments', async () => {
+      const host = await withIdleGroup(30, limit)
+      await host.append(1, 72)
+      const writer = await begin(host.log, 72)
+      const refused = await fill(host.log, 73)
+      await expectFreed(host, refused, await writer.finish())
+      await expectIdleGroup(host, 30)
+    })
 
-  it.each(['refused', 'taken'])('takes votes again after freed space was %s', async (how) => {
-    const host = await withIdleGroup(30, limit)
-    await host.append(1, 72)
-    const writer = await begin(host.log, 72)
-    const refused = await fill(host.log, 73)
-    const snapshot = await writer.finish()
-    let isRemoved = false
-    host.fs.hook = ({ name, path }) => {
-      if (isRemoved) host.fs.freeBytes = 0
-      // The move out of this segment is the one that fills the last.
-      if (name !== 'unlink' || !path.endsWith('0000000002.seg')) return
-      if (how === 'refused') throw failure('EACCES')
-      isRemoved = true
-    }
-    const waiting = [0, 1, 2, 3, 4].map((at) => appending(refused + at))
-    const compaction = { seq: refused + 5, append: [], snapshot, compactTo: 72 }
-    expect(await outcomes(host.log, [...waiting, compaction])).not.toContain('NO_SPACE')
-    await fill(host.log, refused + 5, refused + 6)
-    const voter = host.storage.group('voter', ALGORITHM)
-    const vote = { seq: 1, append: [], hardState: Uint8Array.of(1) }
-    expect(await outcomes(voter, [vote])).toEqual(['NO_SPACE'])
-    await expectIdleGroup(host, 30)
-    host.fs.hook = undefined
-    if (how === 'taken') host.fs.freeBytes = SEGMENT
-    expect(await outcomes(voter, [vote])).toEqual(['written'])
-    await expectIdleGroup(host, 30)
-  })
+    it.each([
+      ['an old segment could not be deleted at first', 'refused'],
+      ['another program took the space that compaction had freed', 'taken'],
+    ])('accepts votes once space is available, even if %s', async (_, how) => {
+      const host = await withIdleGroup(30, limit)
+      await host.append(1, 72)
+      const writer = await begin(host.log, 72)
+      const refused = await fill(host.log, 73)
+      const snapshot = await writer.finish()
+      let isRemoved = false
+      host.fs.hook = ({ name, path }) => {
+        if (isRemoved) host.fs.freeBytes = 0
+        // The move out of this segment is the one that fills the last.
+        if (name !== 'unlink' || !path.endsWith('0000000002.seg')) return
+        if (how === 'refused') throw failure('EACCES')
+        isRemoved = true
+      }
+      const waiting = [0, 1, 2, 3, 4].map((at) => appending(refused + at))
+      const compaction = { seq: refused + 5, append: [], snapshot, compactTo: 72 }
+      expect(await outcomes(host.log, [...waiting, compaction])).not.toContain('NO_SPACE')
+      await fill(host.log, refused + 5, refused + 6)
+      const voter = host.storage.group('voter', ALGORITHM)
+      const vote = { seq: 1, append: [], hardState: Uint8Array.of(1) }
+      expect(await outcomes(voter, [vote])).toEqual(['NO_SPACE'])
+      await expectIdleGroup(host, 30)
+      host.fs.hook = undefined
+      if (how === 'taken') host.fs.freeBytes = SEGMENT
+      expect(await outcomes(voter, [vote])).toEqual(['written'])
+      await expectIdleGroup(host, 30)
+    })
 
-  it('is freed although there was no descriptor to try a next segment', async () => {
-    const host = await withIdleGroup(12, limit)
-    await host.append(1, 72)
-    const writer = await begin(host.log, 72)
-    let isStarved = false
-    host.fs.hook = ({ name }) => {
-      if (isStarved || name !== 'open' || host.fs.freeBytes >= SEGMENT) return
-      isStarved = true
-      throw failure('EMFILE')
-    }
-    const refused = await fill(host.log, 73)
-    expect(isStarved).toBe(true)
-    await expectFreed(host, refused, await writer.finish())
-  })
+    it('accepts entries again after compaction, even if creating a segment failed with EMFILE', async () => {
+      const host = await withIdleGroup(12, limit)
+      await host.append(1, 72)
+      const writer = await begin(host.log, 72)
+      let isStarved = false
+      host.fs.hook = ({ name }) => {
+        if (isStarved || name !== 'open' || host.fs.freeBytes >= SEGMENT) return
+        isStarved = true
+        throw failure('EMFILE')
+      }
+      const refused = await fill(host.log, 73)
+      expect(isStarved).toBe(true)
+      await expectFreed(host, refused, await writer.finish())
+    })
 
-  it('leaves the ballast to the snapshot, and tries no segment in vain', async () => {
-    const host = await withIdleGroup(0, limit)
-    const writer = await begin(host.log, 1)
-    const refused = await fill(host.log)
-    const opened = callsOf(host.fs, 'open')
-    expect(await isWrittenSoon(host, appending(refused))).toBe(false)
-    expect(opened.filter((path) => path.includes('spare'))).toEqual([])
-    await writer.write(new Uint8Array(SEGMENT))
-    expect((await writer.finish()).sizeBytes).toBe(SEGMENT)
-  })
+    it('can still finish the snapshot by using the space of the ballast file', async () => {
+      const host = await withIdleGroup(0, limit)
+      const writer = await begin(host.log, 1)
+      const refused = await fill(host.log)
+      const opened = callsOf(host.fs, 'open')
+      expect(await isWrittenSoon(host, appending(refused))).toBe(false)
+      expect(opened.filter((path) => path.includes('spare'))).toEqual([])
+      await writer.write(new Uint8Array(SEGMENT))
+      expect((await writer.finish()).sizeBytes).toBe(SEGMENT)
+    })
 
-  it.each(['abandoned', 'never recorded'])('has all its room if that is %s', async (end) => {
-    const host = await withIdleGroup(0, limit)
-    const writer = await begin(host.log, 1)
-    const refused = await fill(host.log)
-    await (end === 'abandoned' ? writer.close() : writer.finish())
-    expect(await isWrittenSoon(host, appending(refused))).toBe(true)
-    expect((await fill(host.log, refused + 1)) - 1).toBe(await capacity(limit))
-  })
-})
+    it.each(['abandoned', 'never recorded'])(
+      'releases the space reserved for compaction if the snapshot is %s',
+      async (end) => {
+        const host = await withIdleGroup(0, limit)
+        const writer = await begin(host.log, 1)
+        const refused = await fill(host.log)
+        await (end === 'abandoned' ? writer.close() : writer.finish())
+        expect(await isWrittenSoon(host, appending(refused))).toBe(true)
+        expect((await fill(host.log, refused + 1)) - 1).toBe(await capacity(limit))
+      },
+    )
+  },
+)
 
-describe('the last segment', () => {
-  it.each(['disk', 'quota'])('of a %s is used to free less than half of the log', async (limit) => {
-    const host = await withIdleGroup(24, limit)
-    const busy = host.storage.group('busy', ALGORITHM)
-    for (let index = 1; index <= 36; index++) await busy.write(appending(index))
-    await host.append(1, 40)
-    await busy.write({ seq: 37, append: [], snapshot: await snapshotAt(busy, 36), compactTo: 36 })
-    const entries = 24 + (await fill(host.log, 41)) - 1
-    expect(entries).toBeGreaterThan((await capacity(limit)) - 12)
-    await expectIdleGroup(host, 24)
-  })
+describe('the segment reserved for compaction', () => {
+  it.each(['disk', 'quota'])(
+    'is used for garbage collection when the %s is full, even if that frees less than half of the log',
+    async (limit) => {
+      const host = await withIdleGroup(24, limit)
+      const busy = host.storage.group('busy', ALGORITHM)
+      for (let index = 1; index <= 36; index++) await busy.write(appending(index))
+      await host.append(1, 40)
+      await busy.write({ seq: 37, append: [], snapshot: await snapshotAt(busy, 36), compactTo: 36 })
+      const entries = 24 + (await fill(host.log, 41)) - 1
+      expect(entries).toBeGreaterThan((await capacity(limit)) - 12)
+      await expectIdleGroup(host, 24)
+    },
+  )
 
-  it('loses nothing where the power fails while the log is collected into it', async () => {
+  it('loses nothing if the power fails during garbage collection', async () => {
     const host = await withIdleGroup(3)
     await host.append(1, 72)
     const snapshot = await snapshotAt(host.log, 72)
@@ -218,7 +236,7 @@ describe('the last segment', () => {
     }
   })
 
-  it('takes entries while a lack of memory delays the collection', async () => {
+  it('accepts entries while a lack of memory delays garbage collection', async () => {
     const host = await withIdleGroup(3)
     await host.append(1, 72)
     const snapshot = await snapshotAt(host.log, 72)
@@ -237,7 +255,7 @@ describe('the last segment', () => {
     await expectIdleGroup(host, 3)
   })
 
-  it('takes votes, and no entries after a compaction or of another group', async () => {
+  it('accepts votes, but accepts an entry only if a compaction of the same group is queued behind it', async () => {
     const host = await withIdleGroup(0)
     const other = host.storage.group('other', ALGORITHM)
     await begin(other, 1)
@@ -263,7 +281,7 @@ describe('the last segment', () => {
     expect((await log.load()).lastIndex).toBe(refused)
   })
 
-  it('refuses entries that were queued during the change to it', async () => {
+  it('refuses entries that were queued while the log was switching to it', async () => {
     const host = new Store(OPTIONS)
     host.adapt = (pipe) => {
       const background = pipe.background.bind(pipe)
@@ -281,7 +299,7 @@ describe('the last segment', () => {
     expect(await outcomes(host.log, burst)).not.toContain('written')
   })
 
-  it('takes entries during the snapshot once there is room for another', async () => {
+  it('accepts entries during a snapshot once there is space for another segment', async () => {
     const host = await withIdleGroup(0)
     await begin(host.log, 1)
     const refused = await fill(host.log)
@@ -289,7 +307,7 @@ describe('the last segment', () => {
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
   })
 
-  it('takes entries during the snapshot 30 s after a quota was last found full', async () => {
+  it('accepts entries during a snapshot only 30 s or more after the last disk quota error', async () => {
     const host = await withIdleGroup(0, 'quota')
     await begin(host.log, 1)
     const refused = await fill(host.log)
@@ -300,7 +318,7 @@ describe('the last segment', () => {
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
   })
 
-  it('stays kept if a full quota cannot be tried again for a lack of descriptors', async () => {
+  it('stays reserved if a lack of file descriptors prevents rechecking the disk quota', async () => {
     const host = await withIdleGroup(12, 'quota')
     await host.append(1, 72)
     const writer = await begin(host.log, 72)
@@ -312,7 +330,7 @@ describe('the last segment', () => {
     await expectFreed(host, refused, await writer.finish())
   })
 
-  it('is not kept for a lack of file descriptors, nor for a wrong report of free space', async () => {
+  it('accepts entries if the disk reports no free space but writes still succeed', async () => {
     const host = await store(OPTIONS)
     await begin(host.log, 1)
     host.fs.statfs = () => ({ freeBytes: 0, totalBytes: 1e9 })
@@ -321,7 +339,7 @@ describe('the last segment', () => {
     await expect(host.append(25, 30)).resolves.toBe(host)
   })
 
-  it('is not kept without a ballast', async () => {
+  it('accepts entries if ballastBytes is 0', async () => {
     const host = await store({ ballastBytes: 0 })
     await begin(host.log, 1)
     host.fs.freeBytes = 0

@@ -56,8 +56,8 @@ async function fill(log: LogStorage, from: number): Promise<number> {
   throw new Error('the disk is never full')
 }
 
-describe('the ballast', () => {
-  it('is created if there is space, survives a restart, and reports its size', async () => {
+describe('the ballast file (disk space reserved for emergencies)', () => {
+  it('keeps its size across a restart', async () => {
     const fs = crashFs()
     const first = await opened(fs, { ballastBytes: 40_000 })
     await settled()
@@ -82,7 +82,7 @@ describe('the ballast', () => {
     await storage.close()
   })
 
-  it('is deleted for another segment on a full disk, and created again when there is space', async () => {
+  it('is deleted to make space for a segment on a full disk', async () => {
     const fs = crashFs()
     const { storage, log, watch, clock } = await opened(fs, { ballastBytes: SEGMENT })
     await settled()
@@ -123,8 +123,8 @@ describe('the ballast', () => {
   })
 })
 
-describe('a disk that is nearly full', () => {
-  it('sets spaceLow below the low-water mark, while writes, reads and votes continue', async () => {
+describe('a storage on a nearly full disk', () => {
+  it('sets spaceLow but still serves writes, reads and votes', async () => {
     const fs = crashFs()
     const { storage, log, clock, watch } = await opened(fs, { lowWaterBytes: 50_000 })
     expect(storage.spaceLow).toBe(false)
@@ -144,10 +144,10 @@ describe('a disk that is nearly full', () => {
 
   // A host refuses proposals below the mark, so that no new segment starts a collection.
   it.each([
-    ['more of them than one collection removes', 0, false],
-    ['they follow entries that are still needed', 12, false],
-    ['it was restarted', 12, true],
-  ])('gives segments back without further writes: %s', async (_, needed, restarts) => {
+    ['garbage collection needs several steps', 0, false],
+    ['older segments still hold live entries', 12, false],
+    ['the storage has restarted', 12, true],
+  ])('frees compacted segments without further writes, even if %s', async (_, needed, restarts) => {
     const options = { lowWaterBytes: 14 * SEGMENT }
     let host = await store(options)
     const append = Array.from({ length: needed }, (_entry, at) => entry(at + 1))
@@ -186,24 +186,21 @@ describe('a disk that is nearly full', () => {
   it.each([
     ['small entries', NEEDED, 0],
     ['an entry larger than a segment', [entry(1, 36_000)], 1.5 * SEGMENT],
-  ])(
-    'continues once there is room to move %s, and does not try before',
-    async (_, append, free) => {
-      const { fs, storage, clock } = await nearlyFull(await behindQuietGroup(append), free)
-      await clock.pass(30_000)
-      const calls = new Set<string>()
-      fs.hook = ({ name }) => void calls.add(name)
-      await clock.pass(5000)
-      expect([storage.spaceLow, [...calls]]).toEqual([true, ['statfs']])
-      expect(fs.freeBytes).toBeGreaterThanOrEqual(free - SEGMENT)
-      fs.freeBytes = 4 * SEGMENT
-      await clock.pass(30_000)
-      expect(storage.spaceLow).toBe(false)
-      await storage.close()
-    },
-  )
+  ])('resumes garbage collection only once there is space to copy %s', async (_, append, free) => {
+    const { fs, storage, clock } = await nearlyFull(await behindQuietGroup(append), free)
+    await clock.pass(30_000)
+    const calls = new Set<string>()
+    fs.hook = ({ name }) => void calls.add(name)
+    await clock.pass(5000)
+    expect([storage.spaceLow, [...calls]]).toEqual([true, ['statfs']])
+    expect(fs.freeBytes).toBeGreaterThanOrEqual(free - SEGMENT)
+    fs.freeBytes = 4 * SEGMENT
+    await clock.pass(30_000)
+    expect(storage.spaceLow).toBe(false)
+    await storage.close()
+  })
 
-  it('continues once a damaged entry in its way has been replaced', async () => {
+  it('resumes garbage collection once a damaged entry in an old segment is replaced', async () => {
     const fs = await behindQuietGroup(NEEDED)
     damage(fs, 'entry', 2)
     const { storage, clock } = await nearlyFull(fs, 3 * SEGMENT)
@@ -216,7 +213,7 @@ describe('a disk that is nearly full', () => {
     await storage.close()
   })
 
-  it('loses nothing where the power fails while it gives segments back', async () => {
+  it('loses nothing if the power fails while old segments are being freed', async () => {
     const fs = await behindQuietGroup(NEEDED)
     const random = createRandom(1)
     const states: CrashFs[] = []
@@ -239,7 +236,7 @@ describe('a disk that is nearly full', () => {
     }
   })
 
-  it('does not move the states of groups for ever', async () => {
+  it('does not copy the state records of groups endlessly', async () => {
     const { fs, storage, clock, watch } = await store({ lowWaterBytes: 1000 * SEGMENT })
     fs.freeBytes = 100 * SEGMENT
     const batch = { seq: 1, append: [], hardState: new Uint8Array(3000) }
@@ -254,7 +251,7 @@ describe('a disk that is nearly full', () => {
   })
 })
 
-describe('a disk that is full', () => {
+describe('a storage on a full disk', () => {
   const membership = {
     version: 1,
     voters: ['a'],
@@ -281,7 +278,7 @@ describe('a disk that is full', () => {
   }
 
   // Small entries fill a segment up to its end.
-  it.each([1500, 10])('has room again after a compaction of entries of %s bytes', async (bytes) => {
+  it.each([1500, 10])('accepts writes again after %s-byte entries are compacted', async (bytes) => {
     const { storage, log, last } = await filled(bytes)
     const writer = await log.snapshotWriter({ index: last, epoch: 1, membership })
     await writer.write(new Uint8Array(100))
@@ -308,7 +305,7 @@ describe('a disk that is full', () => {
     return store({ ballastBytes: 0, lowWaterBytes }, fs)
   }
 
-  it('keeps the room for votes where the records of the oldest segment do not fit', async () => {
+  it('still accepts votes if the records of the oldest segment are too large to be copied', async () => {
     const host = await behindSmallEntries(6 * SEGMENT)
     await host.clock.pass(30_000)
     for (let vote = 0; vote < 20; vote++)
@@ -316,39 +313,45 @@ describe('a disk that is full', () => {
     await host.storage.close()
   })
 
-  it.each(['disk', 'quota'])('keeps the room for a compaction on a full %s', async (limit) => {
-    const host = await behindSmallEntries(0)
-    if (limit === 'quota') underQuota(host.fs)
-    const other = host.storage.group('other', ALGORITHM)
-    const refused = await fill(other, 1)
-    const retry = (): Promise<string> =>
-      codeOf(other.write({ seq: refused, append: [entry(refused)] }))
-    for (let attempt = 0; attempt < 20; attempt++) expect(await retry()).toBe('NO_SPACE')
-    host.fs.freeBytes = SEGMENT / 2
-    const voters = [1, 2, 3, 4, 5].map((zone) => `storage-host-in-the-zone-${zone}`)
-    const position = { index: 300, epoch: 1, membership: { ...membership, voters } }
-    const snapshot = await (await host.log.snapshotWriter(position)).finish()
-    expect(await codeOf(host.write({ snapshot, compactTo: 300 }))).toBe('written')
-    expect(await retry()).toBe('written')
-    await host.storage.close()
-  })
+  it.each(['disk', 'quota'])(
+    'keeps enough space to record a compaction, however often entries are refused at the %s limit',
+    async (limit) => {
+      const host = await behindSmallEntries(0)
+      if (limit === 'quota') underQuota(host.fs)
+      const other = host.storage.group('other', ALGORITHM)
+      const refused = await fill(other, 1)
+      const retry = (): Promise<string> =>
+        codeOf(other.write({ seq: refused, append: [entry(refused)] }))
+      for (let attempt = 0; attempt < 20; attempt++) expect(await retry()).toBe('NO_SPACE')
+      host.fs.freeBytes = SEGMENT / 2
+      const voters = [1, 2, 3, 4, 5].map((zone) => `storage-host-in-the-zone-${zone}`)
+      const position = { index: 300, epoch: 1, membership: { ...membership, voters } }
+      const snapshot = await (await host.log.snapshotWriter(position)).finish()
+      expect(await codeOf(host.write({ snapshot, compactTo: 300 }))).toBe('written')
+      expect(await retry()).toBe('written')
+      await host.storage.close()
+    },
+  )
 
-  it.each([12_000, 20_000])('keeps the room for a compaction behind %s bytes', async (bytes) => {
-    const { fs, storage, log } = await store({ ballastBytes: SEGMENT })
-    fs.freeBytes = 0
-    for (let seq = 1; seq <= 20; seq++) await log.write({ seq, append: [entry(seq, 900)] })
-    fs.freeBytes = bytes - SEGMENT / 2
-    const large = log.write({ seq: 21, append: [entry(21, bytes)] })
-    // It is first in the queue before the build of the next segment has failed.
-    const next = codeOf(log.write({ seq: 22, append: [entry(22, 1900)] }))
-    await large
-    expect(await next).toBe('NO_SPACE')
-    await log.write({ seq: 22, append: [], snapshot: await snapshotAt(log, 21), compactTo: 21 })
-    await log.write({ seq: 23, append: [entry(22, 9000)] })
-    await storage.close()
-  })
+  it.each([12_000, 20_000])(
+    'keeps enough space to record a compaction after an entry of %s bytes',
+    async (bytes) => {
+      const { fs, storage, log } = await store({ ballastBytes: SEGMENT })
+      fs.freeBytes = 0
+      for (let seq = 1; seq <= 20; seq++) await log.write({ seq, append: [entry(seq, 900)] })
+      fs.freeBytes = bytes - SEGMENT / 2
+      const large = log.write({ seq: 21, append: [entry(21, bytes)] })
+      // It is first in the queue before the build of the next segment has failed.
+      const next = codeOf(log.write({ seq: 22, append: [entry(22, 1900)] }))
+      await large
+      expect(await next).toBe('NO_SPACE')
+      await log.write({ seq: 22, append: [], snapshot: await snapshotAt(log, 21), compactTo: 21 })
+      await log.write({ seq: 23, append: [entry(22, 9000)] })
+      await storage.close()
+    },
+  )
 
-  it('keeps the room for a compaction while the next segment is still being made', async () => {
+  it('keeps enough space to record a compaction while the next segment is still being created', async () => {
     const host = new Store({}, await (await storeWith(30)).closed())
     host.fs.freeBytes = SEGMENT / 2
     host.adapt = (pipe) => {
@@ -369,7 +372,7 @@ describe('a disk that is full', () => {
     await host.storage.close()
   })
 
-  it('has room for a compaction after a crash', async () => {
+  it('still has space for a compaction after a crash', async () => {
     const fs = (await storeWith(36)).crashed()
     fs.freeBytes = 0.75 * SEGMENT
     const host = await store({}, fs)
@@ -381,7 +384,7 @@ describe('a disk that is full', () => {
     await host.storage.close()
   })
 
-  it('begins no segment after a crash that would have no room for a compaction', async () => {
+  it('creates no segment after a crash if a compaction record would not fit in it', async () => {
     const fs = (await storeWith(36)).crashed()
     const segments = (): readonly string[] => fs.readdir(`${DIRECTORY}/log`).toSorted()
     const before = segments().filter((name) => name.endsWith('.seg'))
@@ -393,7 +396,7 @@ describe('a disk that is full', () => {
     await host.storage.close()
   })
 
-  it('moves records into the segment that is ready, after a larger one had no room', async () => {
+  it('still collects old segments after failing to create an oversized segment', async () => {
     const host = await behindSmallEntries(4 * SEGMENT, SEGMENT)
     const large = { seq: 1, append: [entry(1, 20_000)] }
     expect(await codeOf(host.storage.group('other', ALGORITHM).write(large))).toBe('NO_SPACE')
@@ -403,7 +406,7 @@ describe('a disk that is full', () => {
   })
 
   it.each([11_000, 15_000, 20_000])(
-    'takes an entry of %s bytes with the last segment that it has room for',
+    'accepts an entry of %s bytes if there is just enough space for its segment',
     async (bytes) => {
       const fs = crashFs()
       const { storage, log } = await opened(fs, { ballastBytes: 0 })
@@ -415,7 +418,7 @@ describe('a disk that is full', () => {
     },
   )
 
-  it('takes an entry with the segment that was begun for it, also behind moved records', async () => {
+  it('accepts an entry into a new segment that garbage collection has partly filled', async () => {
     const fs = crashFs()
     const { storage, log } = await opened(fs, { ballastBytes: 0 })
     await log.write({ seq: 1, append: [entry(1, 600)] })
@@ -434,7 +437,7 @@ describe('a disk that is full', () => {
   })
 
   it.each([1500, 10])(
-    'has room again after a group with entries of %s bytes is gone',
+    'accepts writes again after a group with %s-byte entries is dropped',
     async (bytes) => {
       const { storage, log } = await filled(bytes)
       await log.close()
@@ -447,7 +450,7 @@ describe('a disk that is full', () => {
   )
 })
 
-describe('a write that finds no room within a segment', () => {
+describe('a write that hits ENOSPC in an existing file', () => {
   /** Lets writes fail until healed; other calls go on. */
   function full(fs: CrashFs, after: number): () => void {
     let seen = 0
@@ -485,7 +488,7 @@ describe('a write that finds no room within a segment', () => {
     return { fs, storage, log, clock }
   }
 
-  it('is refused, with all that came after it, and nothing of it is there after a crash', async () => {
+  it('stays pending, and is rejected with STORAGE_FAILED when the storage closes', async () => {
     const { fs, storage, log } = await started()
     const heal = fullAfterOneFrame(fs)
     const writes = [2, 3, 4].map((seq) => codeOf(log.write({ seq, append: [entry(seq)] })))
@@ -501,7 +504,7 @@ describe('a write that finds no room within a segment', () => {
     ])
   })
 
-  it('goes on in another segment as soon as there is room for one', async () => {
+  it('is refused with NO_SPACE once the log can continue in another segment', async () => {
     const { fs, storage, log, clock } = await started()
     const heal = fullAfterOneFrame(fs)
     const writes = [2, 3].map((seq) => codeOf(log.write({ seq, append: [entry(seq)] })))
@@ -525,7 +528,7 @@ describe('a write that finds no room within a segment', () => {
     await again.storage.close()
   })
 
-  it('does not keep a group from being closed', async () => {
+  it('does not prevent its group from being closed', async () => {
     const { fs, storage, log } = await started()
     const heal = full(fs, 0)
     const write = codeOf(log.write({ seq: 2, append: [entry(2)] }))
@@ -535,7 +538,7 @@ describe('a write that finds no room within a segment', () => {
     expect(await write).toBe('STORAGE_FAILED')
   })
 
-  it('refuses a write that is larger than the ring as well', async () => {
+  it('is refused with NO_SPACE even if it is larger than the ring buffer', async () => {
     const fs = crashFs()
     const { storage, log, clock } = await opened(fs, { ringBytes: 4096, segmentBytes: 65_536 })
     await log.write({ seq: 1, append: [entry(1)] })
@@ -550,7 +553,7 @@ describe('a write that finds no room within a segment', () => {
     await storage.close()
   })
 
-  it('delays a vote until there is space for its copy in meta', async () => {
+  it('is acknowledged only after the vote that it contains has been copied to the meta file', async () => {
     const { fs, storage, log, clock } = await started()
     fs.hook = ({ name, path }) => {
       if (name === 'writev' && path.endsWith('/meta'))

@@ -29,7 +29,7 @@ async function started(fs: CrashFs): Promise<{ again: Store; outcome: string }> 
   return { again, outcome: outcome === 'written' ? 'open' : outcome }
 }
 
-it('fails a start that must record a fall-back, and the next one falls back', async () => {
+it('startup fails with NO_SPACE if it must switch to the older snapshot but has no space to record the switch', async () => {
   const { one, newer } = await inUse()
   const fs = await one.closed()
   flipIn(fs, newer, 200)
@@ -41,30 +41,33 @@ it('fails a start that must record a fall-back, and the next one falls back', as
   expect(await log.load()).toMatchObject({ snapshot: { index: 5 }, lastIndex: 20 })
 })
 
-it.each(['before', 'while'])('closes %s a start waits for a descriptor', async (when) => {
-  const { one, newer } = await inUse()
-  const fs = await one.closed()
-  flipIn(fs, newer, 200)
-  fs.hook = ({ name, path }) => {
-    if (name === 'writev' && path.includes('/log/')) throw failure('ENOSPC')
-    if (name === 'open' && path.includes('spare')) throw failure('EMFILE')
-  }
-  const again = new Store({}, fs)
-  const opened = codeOf(again.open().then(() => undefined))
-  if (when === 'while') for (let turn = 0; turn < 20; turn++) await settled()
-  let isClosed = false
-  void again.storage.close().then(() => (isClosed = true))
-  for (let turn = 0; turn < 20; turn++) await settled()
-  expect(again.logged('warn', /file descriptor/)).toHaveLength(1)
-  expect(isClosed).toBe(true)
-  expect(await opened).toBe('STORAGE_FAILED')
-  expect(again.clock.pending).toBe(0)
-  fs.hook = undefined
-  const { log } = await store({}, fs)
-  expect(await log.load()).toMatchObject({ snapshot: { index: 5 }, lastIndex: 20 })
-})
+it.each(['before', 'while'])(
+  'startup fails with STORAGE_FAILED if close() is called %s startup waits for a file descriptor',
+  async (when) => {
+    const { one, newer } = await inUse()
+    const fs = await one.closed()
+    flipIn(fs, newer, 200)
+    fs.hook = ({ name, path }) => {
+      if (name === 'writev' && path.includes('/log/')) throw failure('ENOSPC')
+      if (name === 'open' && path.includes('spare')) throw failure('EMFILE')
+    }
+    const again = new Store({}, fs)
+    const opened = codeOf(again.open().then(() => undefined))
+    if (when === 'while') for (let turn = 0; turn < 20; turn++) await settled()
+    let isClosed = false
+    void again.storage.close().then(() => (isClosed = true))
+    for (let turn = 0; turn < 20; turn++) await settled()
+    expect(again.logged('warn', /file descriptor/)).toHaveLength(1)
+    expect(isClosed).toBe(true)
+    expect(await opened).toBe('STORAGE_FAILED')
+    expect(again.clock.pending).toBe(0)
+    fs.hook = undefined
+    const { log } = await store({}, fs)
+    expect(await log.load()).toMatchObject({ snapshot: { index: 5 }, lastIndex: 20 })
+  },
+)
 
-it('starts with a snapshot that was brought back, and writes once there is room', async () => {
+it('on a full disk, a storage starts from a snapshot that was set aside after a temporary read error', async () => {
   const { one, newer } = await inUse()
   failing(one.fs, 'read', 'EIO', new RegExp(`${newer}$`))
   await one.clock.pass(2000)
@@ -80,7 +83,7 @@ it('starts with a snapshot that was brought back, and writes once there is room'
   expect(await log.load()).toMatchObject({ snapshot: { index: 20 }, lastIndex: 21 })
 })
 
-it('refuses no write after the start before the log has continued in another segment', async () => {
+it('a write that fails with ENOSPC is rejected only after the log has continued in another segment', async () => {
   const one = await storeWith(13)
   failing(one.fs, 'writev', 'ENOSPC', /\/log\//)
   let outcome = 'waits'

@@ -36,14 +36,17 @@ async function live(fs: CrashFs, write: boolean, atOnce = false): Promise<void> 
 it.each([
   ['writes a little', true],
   ['writes nothing', false],
-])('uses bounded space if each run %s', async (_what, writes) => {
-  const fs = crashFs()
-  await live(fs, true, true)
-  for (let life = 0; life < LIVES; life++) await live(fs, writes)
-  expect(segmentCount(fs)).toBeLessThan(4)
-})
+])(
+  'repeatedly killing the process keeps the segment count bounded if each run %s',
+  async (_what, writes) => {
+    const fs = crashFs()
+    await live(fs, true, true)
+    for (let life = 0; life < LIVES; life++) await live(fs, writes)
+    expect(segmentCount(fs)).toBeLessThan(4)
+  },
+)
 
-it('uses little space if each run ends right after a write, and frees it later', async () => {
+it('repeatedly killing the process right after a write wastes little disk space', async () => {
   const fs = crashFs()
   await live(fs, true, true)
   const free = fs.freeBytes
@@ -72,17 +75,20 @@ async function killedOnFullDisk(ballastBytes: number, freeBytes: number): Promis
 }
 
 it.each([
-  ['the ballast', SEGMENT, 0],
-  ['the room that is left', 0, 9000],
-])('starts after a crash on a full disk with %s', async (_with, ballastBytes, freeBytes) => {
-  const fs = await killedOnFullDisk(ballastBytes, freeBytes)
-  const again = await opened(fs, { ballastBytes })
-  expect((await again.group('g', ALGORITHM).load()).lastIndex).toBe(1)
-  expect(segmentCount(fs)).toBe(2)
-  await again.close()
-})
+  ['the space of the ballast file', SEGMENT, 0],
+  ['the remaining free space', 0, 9000],
+])(
+  'a storage starts after a crash on a full disk by using %s',
+  async (_with, ballastBytes, freeBytes) => {
+    const fs = await killedOnFullDisk(ballastBytes, freeBytes)
+    const again = await opened(fs, { ballastBytes })
+    expect((await again.group('g', ALGORITHM).load()).lastIndex).toBe(1)
+    expect(segmentCount(fs)).toBe(2)
+    await again.close()
+  },
+)
 
-it('deletes the ballast at a start if the disk has no space to rename a segment', async () => {
+it('startup deletes the ballast file if the disk has no space to rename a segment', async () => {
   const fs = await killedOnFullDisk(SEGMENT, SEGMENT)
   let hasReserve = true
   fs.hook = ({ name, path }) => {
@@ -94,7 +100,7 @@ it('deletes the ballast at a start if the disk has no space to rename a segment'
   await again.close()
 })
 
-describe('a start without room for any segment', () => {
+describe('on a full disk, a restarted storage', () => {
   const LAST_SEGMENT = '/data/log/0000000003.seg'
   /** Where the frame of entry 27 is in it. */
   const FRAME_27 = 4096 + 2 * FRAME_BYTES
@@ -123,20 +129,23 @@ describe('a start without room for any segment', () => {
   }
 
   it.each([
-    ['is whole', 0, async () => (await storeWith(26)).crashed()],
-    ['is unfinished', 0, torn],
-    ['would fit a segment of its own', 5500, torn],
-  ])('can vote and compact, where the last write %s', async (_, freeBytes, crashed) => {
-    const host = await store({}, full(await crashed(), freeBytes))
-    expect((await host.log.load()).lastIndex).toBe(26)
-    await host.write({ hardState: Uint8Array.of(1) })
-    host.fs.freeBytes += 500
-    await host.write({ snapshot: await snapshotAt(host.log, 26), compactTo: 26 })
-    await host.append(27, 40)
-    expect(await lastIndexIn(host.crashed())).toBe(40)
-  })
+    ['was complete', 0, async () => (await storeWith(26)).crashed()],
+    ['was torn', 0, torn],
+    ['was torn and only a very small segment fits on the disk', 5500, torn],
+  ])(
+    'can save a vote and compact if the last write before the crash %s',
+    async (_, freeBytes, crashed) => {
+      const host = await store({}, full(await crashed(), freeBytes))
+      expect((await host.log.load()).lastIndex).toBe(26)
+      await host.write({ hardState: Uint8Array.of(1) })
+      host.fs.freeBytes += 500
+      await host.write({ snapshot: await snapshotAt(host.log, 26), compactTo: 26 })
+      await host.append(27, 40)
+      expect(await lastIndexIn(host.crashed())).toBe(40)
+    },
+  )
 
-  it('can vote and compact after a start that ended while it removed an unfinished write', async () => {
+  it('can save a vote and compact even if the previous start failed while removing a torn write', async () => {
     const fs = full(await torn())
     failing(fs, 'sync', 'EIO', /3\.seg$/)
     await expect(store({}, fs)).rejects.toThrow('EIO')
@@ -148,7 +157,7 @@ describe('a start without room for any segment', () => {
     expect(await lastIndexIn(host.crashed())).toBe(40)
   })
 
-  it('can vote and compact after a start that gave the segment only a part of its room back', async () => {
+  it('can save a vote and compact even if the previous start only partly zeroed a torn write', async () => {
     const fs = full(await torn())
     failing(fs, 'sync', 'EIO', /3\.seg$/)
     await expect(store({}, fs)).rejects.toThrow('EIO')
@@ -161,14 +170,14 @@ describe('a start without room for any segment', () => {
     expect(await lastIndexIn(host.crashed())).toBe(40)
   })
 
-  it('brings back nothing that followed an unfinished write', async () => {
+  it('zeroes the segment from a torn write onwards', async () => {
     const host = await store({}, full(await torn()))
     expect(host.storage.recovery).toMatchObject({ tail: 'torn', tailAmbiguous: true })
     const rest = contentOf(host.crashed(), LAST_SEGMENT).subarray(FRAME_27)
     expect([rest.length, rest.some((byte) => byte !== 0)]).toEqual([SEGMENT - FRAME_27, false])
   })
 
-  it('makes durable what a failed sync has left', async () => {
+  it('syncs an entry whose sync failed before the restart', async () => {
     const { fs, log } = await storeWith(26)
     failing(fs, 'datasync', 'EIO')
     await expect(log.write({ seq: 27, append: [entry(27)] })).rejects.toThrow('EIO')
@@ -178,7 +187,7 @@ describe('a start without room for any segment', () => {
     expect(await lastIndexIn(fs.afterCrash([]))).toBe(27)
   })
 
-  it('loses nothing where the power fails again', async () => {
+  it('loses no acknowledged entry if the power fails again during the start', async () => {
     const fs = full(await torn())
     const random = createRandom(1)
     const states: CrashFs[] = []

@@ -9,8 +9,8 @@ beforeEach(forbidAssertions)
 const BYTES = 16_384
 
 // As on NFS, where a close writes what is left.
-describe('a close that reports a full disk', () => {
-  it('does not fail the storage if the file is the ballast', async () => {
+describe('a disk quota error from closing a file', () => {
+  it('does not fail the storage if the file is the ballast file (reserved disk space)', async () => {
     const one = new Store({ ballastBytes: BYTES })
     failing(one.fs, 'close', 'EDQUOT', /ballast/)
     await one.open()
@@ -19,7 +19,7 @@ describe('a close that reports a full disk', () => {
     expect(one.fs.openFiles).toBe(0)
   })
 
-  it('does not keep an unfinished segment', async () => {
+  it('does not leave an unfinished segment behind', async () => {
     const one = new Store()
     one.fs.hook = ({ name, path }) => {
       if (['sync', 'close'].includes(name) && path.includes('spare')) throw failure('EDQUOT')
@@ -30,7 +30,7 @@ describe('a close that reports a full disk', () => {
   })
 })
 
-it('leaves no ballast behind that a full disk would not delete', async () => {
+it('the ballast size metric stays correct if the directory sync fails after the ballast file is created', async () => {
   const one = new Store({ ballastBytes: BYTES })
   // After the recovery, which syncs that directory too.
   one.adapt = (pipe) => {
@@ -43,7 +43,7 @@ it('leaves no ballast behind that a full disk would not delete', async () => {
   await one.storage.close()
 })
 
-it('deletes the ballast at the next attempt if its removal has failed', async () => {
+it('a failed deletion of the ballast file is retried when a write next needs the space', async () => {
   const one = await storeWith(1, { ballastBytes: 16_384 })
   await settled()
   one.fs.freeBytes = 0
