@@ -1,4 +1,7 @@
 // Which test files run in which tier of checks, and at what size. CONTRIBUTING.md describes the tiers.
+//
+// CI runs a fixed sample of each sweep, because new seeds could reject a change for a bug that it did not cause.
+// A rare bug can therefore pass CI. The soak run searches for such bugs with full sweeps and new seeds.
 import { existsSync, readdirSync } from 'node:fs'
 import { join, posix, relative } from 'node:path'
 import { root } from './setup.mjs'
@@ -10,9 +13,11 @@ export const sampleSizes = {
   DEPLOY_PROCESS_SEEDS: '1',
   DEPLOY_SEEDS: '2',
   TASK_SEEDS: '1',
+  INDEX_SEEDS: '3',
   RESHARD_SEEDS: '3',
   DIFFERENTIAL_SEEDS: '1',
   REPLICATE_SEEDS: '10',
+  ROLLING_SEEDS: '3',
   OVERLOAD_SEEDS: '4',
   EVENTS_SEEDS: '8',
   KEPT_SEEDS: '6',

@@ -19,6 +19,7 @@ const promises: ReadonlySet<string> = new Set([
 ])
 /** The files that wrap the platform. */
 const wrappers: ReadonlySet<string> = new Set([
+  'packages/cluster/src/backup/deflate.ts',
   'packages/cluster/src/operate/process-gauges.ts',
   'packages/cluster/src/store/origin.ts',
   'packages/core/src/async-context.ts',

@@ -11,11 +11,12 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { checkInteger } from '@quorate/core/internal'
+import { namesOf } from './names-of.ts'
 import { record } from './record.ts'
 import { STEPS, fillCluster, measureCluster } from './records-on-disk/cluster.ts'
-import { runHost } from './records-on-disk/host.ts'
+import { Orders } from './records-on-disk/host.ts'
 import type { Settings } from './records-on-disk/host.ts'
-import { killHosts, progress } from './records-on-disk/process.ts'
+import { followOrders, killHosts, progress } from './records-on-disk/process.ts'
 import { report } from './records-on-disk/report.ts'
 import { PARTS, fillSingle, measureSingle } from './records-on-disk/single.ts'
 
@@ -40,17 +41,11 @@ const { values } = parseArgs({
   },
 })
 
-function namesOf<Name extends string>(flag: keyof typeof values, known: readonly Name[]): Name[] {
-  const names = values[flag]!.split(',') as Name[]
-  if (names.every((name) => known.includes(name))) return names
-  throw new Error(`--${flag} must be among ${known.join(', ')}, got "${values[flag]}"`)
-}
-
 async function measure(scratch: string): Promise<void> {
   const integer = (flag: keyof typeof values, min = 1, text = values[flag]): number =>
     checkInteger(`--${flag}`, Number(text), min)
-  const parts = namesOf('parts', [...PARTS, 'cluster', 'fill', 'fill-cluster'])
-  const storage = namesOf('storage', ['disk', 'memory'])[0]!
+  const parts = namesOf(values, 'parts', [...PARTS, 'cluster', 'fill', 'fill-cluster'])
+  const storage = namesOf(values, 'storage', ['disk', 'memory'])[0]!
   const [seed, rounds, seconds] = [integer('seed', 0), integer('rounds'), Number(values.seconds)]
   if (!(seconds > 0)) throw new Error(`--seconds must be positive, got "${values.seconds}"`)
   const root = resolve(values.data ?? scratch)
@@ -66,7 +61,11 @@ async function measure(scratch: string): Promise<void> {
   ]
   const cluster = settingsOf('cluster', storage, integer('cluster-records', 2_000))
   const single = { parts, rounds, seconds, flushes: integer('flushes') }
-  const plan = { steps: namesOf('steps', STEPS), rate: integer('rate'), port: integer('port') }
+  const plan = {
+    steps: namesOf(values, 'steps', STEPS),
+    rate: integer('rate'),
+    port: integer('port'),
+  }
   const hasSingle = PARTS.some((part) => parts.includes(part))
   const hasCluster = parts.includes('cluster')
   const results: Record<string, unknown> = {}
@@ -93,4 +92,4 @@ if (values.host === undefined) {
     await killHosts()
     rmSync(scratch, { recursive: true, force: true })
   }
-} else runHost(JSON.parse(values.host) as Settings)
+} else followOrders(new Orders(JSON.parse(values.host) as Settings))

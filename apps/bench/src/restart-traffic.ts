@@ -10,8 +10,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { freePorts } from './free-ports.ts'
 import { median, record, round } from './record.ts'
-import { freePorts, runPart } from './restart/traffic.ts'
+import { runPart } from './restart/traffic.ts'
 import type { Part } from './restart/traffic.ts'
 
 const { values } = parseArgs({

@@ -28,6 +28,8 @@ export type {
   EachClientOf,
   EachOptions,
   EachResults,
+  IndexField,
+  IndexOptions,
   PerKeyClient,
   PerKeyDefinition,
   RemoteClientOf,
@@ -37,7 +39,13 @@ export type {
   StoreDefinition,
   TaskError,
 } from '@quorate/cluster'
-export type { AuthenticateEndUser, EndUser, EndUserLimits } from '@quorate/cluster'
+export type {
+  AllowIndex,
+  AuthenticateEndUser,
+  EndUser,
+  EndUserLimits,
+  IndexRead,
+} from '@quorate/cluster'
 export type { EndUsersOptions, EndUsersTlsOptions } from './host/end-user-options.ts'
 export { openStore } from './host/open-store.ts'
 export type {

@@ -6,7 +6,7 @@ export type Steps = Readonly<Record<string, string>>
 const SLICES = '--rounds 5 --seconds 0.5'
 const GROWTH = 'growth --megabytes 150 --hash-megabytes 50'
 
-/** The default run, in the order of the performance page. */
+/** The steps of the default run. */
 export const STEPS: Steps = {
   failover: 'failover --kills 9',
   'shard-failover': 'shard-failover',
@@ -47,6 +47,8 @@ export const LONG_STEPS: Steps = {
   'records-on-disk-cluster': 'records-on-disk --parts cluster',
   'records-on-disk-10m':
     'records-on-disk --records 10000000 --timeout 7200 --record records-on-disk-10m',
+  bulk: 'bulk --records 300000',
+  'bulk-rebuild': 'bulk --records 300000 --hosts 3 --operations rebuild --record bulk-rebuild',
   'idle-groups': 'idle-groups',
   'round-trips': 'round-trips',
   'large-cluster': 'large-cluster --hosts 50 --shards 1200',

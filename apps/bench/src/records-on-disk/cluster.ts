@@ -9,14 +9,14 @@ import { HOSTS, SLOW } from '../custom-store/processes.ts'
 import { round } from '../record.ts'
 import { FILL_HEAP_MIB, checkTotal, diskMiB, fillOnce } from './files.ts'
 import type { Settings, Status } from './host.ts'
+import { sampleMemory, startWrites } from './observe.ts'
 import { HostProcess, MIB, progress, withDeadline } from './process.ts'
-import { SHARDS, edit, inParallel, keyOf, newTally, p99, ticketsOf, verify } from './tickets.ts'
+import { SHARDS, edit, inParallel, keyOf, newTally, ticketsOf, verify } from './tickets.ts'
 import type { Tally, Tickets } from './tickets.ts'
 
 export const STEPS = ['rebuild', 'reshard', 'migration', 'backup'] as const
 const HEAP_MIB = 256
 const STEADY_MS = 5_000
-const SAMPLE_MS = 200
 
 interface Plan {
   readonly steps: readonly (typeof STEPS)[number][]
@@ -51,53 +51,6 @@ async function until(host: HostProcess, isDone: (status: Status) => boolean): Pr
     await sleep(500)
   }
   throw new Error(`host ${host.name} has ended`)
-}
-
-/** Samples the highest memory of any host. The heap includes garbage. */
-function sampleMemory(hosts: readonly HostProcess[]) {
-  const peaks = { heapMiB: 0, residentMiB: 0, withFilesMiB: 0 }
-  const raise = (name: keyof typeof peaks, value: number): void => {
-    peaks[name] = Math.max(peaks[name], Math.round(value))
-  }
-  const sample = async (host: HostProcess): Promise<void> => {
-    const { residentMiB, withFilesMiB } = host.resident()
-    raise('residentMiB', residentMiB)
-    raise('withFilesMiB', withFilesMiB)
-    raise('heapMiB', (await host.ask('heapBytes', false)) / MIB)
-  }
-  // A sample fails while its host restarts.
-  const timer = setInterval(() => hosts.map((host) => sample(host).catch(() => {})), SAMPLE_MS)
-  return { peaks, stop: () => clearInterval(timer) }
-}
-
-/** Begins writes in an open loop. The returned function ends them. */
-function startWrites(rate: number, write: () => Promise<void>): () => Promise<object> {
-  const [beganMs, times, calls] = [performance.now(), [] as number[], [] as Promise<unknown>[]]
-  const errors: Record<string, number> = {}
-  const count = ({ code = 'other' }: { code?: string }) => (errors[code] = (errors[code] ?? 0) + 1)
-  const timer = setInterval(() => {
-    while (calls.length < ((performance.now() - beganMs) * rate) / 1_000) {
-      const dueMs = beganMs + (1_000 * calls.length) / rate
-      calls.push(
-        write()
-          .catch(count)
-          .then(() => times.push(performance.now() - dueMs)),
-      )
-    }
-  }, 1)
-  return async () => {
-    clearInterval(timer)
-    await Promise.all(calls)
-    return {
-      writes: calls.length,
-      failed:
-        Object.entries(errors)
-          .map(([code, n]) => `${n} ${code}`)
-          .join(', ') || 0,
-      p99Ms: round(p99(times)),
-      longestMs: round(times.reduce((a, b) => Math.max(a, b), 0)),
-    }
-  }
 }
 
 /** Runs on a copy of the filled directories, because a reshard and a migration cannot be repeated. */

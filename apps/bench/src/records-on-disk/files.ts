@@ -29,19 +29,26 @@ export function warmCache({ settings }: HostProcess): void {
 }
 
 /** What LevelDB has logged since it was opened. */
-export function databaseLog({ settings }: HostProcess): { flushes: number; isCompacting: boolean } {
+export function databaseLog({ settings }: Pick<HostProcess, 'settings'>): {
+  flushes: number
+  isCompacting: boolean
+} {
   if (settings.storage === 'memory') return { flushes: 0, isCompacting: false }
-  const file = filesOf(settings.data).find((path) => /\/records\/(.+\/)?LOG$/.test(path))
-  assert(file !== undefined, `${settings.data} has no LevelDB of records; run npm run build`)
-  const text = readFileSync(file, 'utf8')
+  const files = filesOf(settings.data).filter((path) => path.endsWith('/LOG'))
+  assert(files.length > 0, `${settings.data} has no LevelDB; run npm run build`)
+  const texts = files.map((file) => readFileSync(file, 'utf8'))
   return {
-    flushes: text.match(/Level-0 table #\d+: [1-9]\d* bytes/g)?.length ?? 0,
-    isCompacting: text.lastIndexOf('Compacting ') > text.lastIndexOf('compacted to:'),
+    flushes: texts.join('').match(/Level-0 table #\d+: [1-9]\d* bytes/g)?.length ?? 0,
+    isCompacting: texts.some(
+      (text) => text.lastIndexOf('Compacting ') > text.lastIndexOf('compacted to:'),
+    ),
   }
 }
 
 /** Waits until no host writes or compacts. */
-export async function settle(hosts: readonly HostProcess[]): Promise<void> {
+export async function settle(
+  hosts: readonly Pick<HostProcess, 'name' | 'settings' | 'writtenBytes'>[],
+): Promise<void> {
   const untilMs = performance.now() + hosts[0]!.settings.timeoutMs
   for (;;) {
     const before = hosts.map((host) => host.writtenBytes())

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createReadStream, createWriteStream } from 'node:fs'
 import { pipeline } from 'node:stream/promises'
-import { createRandom } from '@quorate/core'
+import { createRandom, encodeUtf8 } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import { openStore } from 'quorate'
@@ -35,7 +35,7 @@ const IMPORT_RECORDS = 2_000
 
 /** The internal request behind `quorate stores import`. */
 interface Importer {
-  records(request: object, timeoutMs: number): Promise<unknown>
+  records(op: 'write', request: Uint8Array, timeoutMs: number): Promise<unknown>
 }
 
 /** What the parent process can ask of a host. */
@@ -76,6 +76,7 @@ export class Orders {
     })
   }
 
+  /** Writes through the store's own link, because `importRecords` would first check every record. */
   async fill(from: number, to: number): Promise<void> {
     const links = sharedState('cluster/admin-links', () => new WeakMap<object, Importer>())
     const importer = links.get(this.#store.use(this.#definition))!
@@ -84,8 +85,8 @@ export class Orders {
         const documents: object[] = []
         for (; from < to && documents.length < IMPORT_RECORDS; from++)
           documents.push({ key: keyOf(from), state: stateOf(from) })
-        const write = () =>
-          importer.records({ op: 'write', documents, overwrite: true }, SLOW.timeoutMs)
+        const request = encodeUtf8(JSON.stringify({ op: 'write', documents, overwrite: true }))
+        const write = () => importer.records('write', request, SLOW.timeoutMs)
         // The store does not retry an import after a change of leader.
         await write().catch(write).catch(write)
       }
@@ -169,17 +170,4 @@ export class Orders {
     const title = await this.#ticket(n).title()
     if (Number.parseInt(title) !== n) assert.fail(`record ${n} has the title "${title}"`)
   }
-}
-
-/** Follows the orders of the parent process. Several orders can run at once. */
-export function runHost(settings: Settings): void {
-  const orders = new Orders(settings) as unknown as Record<string, (...args: unknown[]) => unknown>
-  process.on('disconnect', () => process.exit())
-  process.on('message', ([call, name, args]: [number, string, unknown[]]) => {
-    new Promise((resolve) => resolve(orders[name]!(...args))).then(
-      (value) => process.send!({ call, value }),
-      (error: Error & { code?: string }) =>
-        process.send!({ call, error: `${error.code ?? ''} ${error.stack}` }),
-    )
-  })
 }

@@ -1,4 +1,4 @@
-// The process of a host, as the parent sees it. Needs Linux.
+// The process of a host as the parent sees it, and the orders that pass between them. Needs Linux.
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -31,7 +31,10 @@ export async function withDeadline<T>(what: string, ms: number, work: Promise<T>
   return Promise.race([work, late]).finally(() => clearTimeout(timer))
 }
 
-export class HostProcess {
+type Order<Host, Name extends keyof Host> = Extract<Host[Name], (...args: never[]) => unknown>
+
+/** Runs the current suite with `--host`. `Host` is the class of its orders. */
+export class HostProcess<Host = Orders> {
   readonly name: string
   readonly settings: Settings
   readonly #heapMiB: number
@@ -70,13 +73,17 @@ export class HostProcess {
       if (!child.killed) this.onDeath(new Error(`host ${this.name} has died: ${error}`))
       for (const settle of this.#pending.values()) settle({ error })
     })
-    return this.ask('open')
+    return this.#send('open')
   }
 
-  ask<Name extends keyof Orders>(
+  ask<Name extends keyof Host & string>(
     name: Name,
-    ...args: Parameters<Orders[Name]>
-  ): Promise<Awaited<ReturnType<Orders[Name]>>> {
+    ...args: Parameters<Order<Host, Name>>
+  ): Promise<Awaited<ReturnType<Order<Host, Name>>>> {
+    return this.#send(name, args)
+  }
+
+  #send(name: string, args: readonly unknown[] = []): Promise<never> {
     const [call, what] = [this.#calls++, `"${name}" on host ${this.name}`]
     const reply = new Promise<never>((resolve, reject) => {
       const settle = ({ value, error }: Omit<Reply, 'call'>): void => {
@@ -95,7 +102,7 @@ export class HostProcess {
   }
 
   async stop(): Promise<void> {
-    await this.ask('close')
+    await this.#send('close')
     await this.kill()
   }
 
@@ -114,4 +121,17 @@ export class HostProcess {
     const text = readFileSync(`/proc/${this.pid}/${file}`, 'utf8')
     return Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(text)?.[1] ?? 0)
   }
+}
+
+/** Follows the orders of the parent process. Several orders can run at once. */
+export function followOrders(host: object): void {
+  const orders = host as Record<string, (...args: unknown[]) => unknown>
+  process.on('disconnect', () => process.exit())
+  process.on('message', ([call, name, args]: [number, string, unknown[]]) => {
+    new Promise((resolve) => resolve(orders[name]!(...args))).then(
+      (value) => process.send!({ call, value }),
+      (error: Error & { code?: string }) =>
+        process.send!({ call, error: `${error.code ?? ''} ${error.stack}` }),
+    )
+  })
 }

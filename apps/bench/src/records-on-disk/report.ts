@@ -10,7 +10,8 @@ const REQUIRED: Record<string, readonly ['at most' | 'at least', Record<number, 
   hotCommands: ['at least', { 300_000: 0.9, 3_000_000: 0.8 }],
   hotQueries: ['at least', { 300_000: 0.9, 3_000_000: 0.8 }],
   randomCommands: ['at least', { 300_000: 0.35, 3_000_000: 0.12 }],
-  writtenKBPerCommand: ['at most', { 3_000_000: 20 }],
+  randomQueries: ['at least', { 10_000_000: 0.15 }],
+  writtenKBPerCommand: ['at most', { 3_000_000: 10, 10_000_000: 14 }],
 }
 const LEGEND = `Commands and queries are per CPU second. A ratio to the baseline has its range over the rounds.
 residentMiB omits mapped files. writtenKBPerCommand includes the consensus log and compactions.`

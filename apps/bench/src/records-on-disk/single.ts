@@ -14,8 +14,8 @@ import {
 } from './files.ts'
 import { WORKLOADS } from './host.ts'
 import type { Settings } from './host.ts'
+import { p99 } from './observe.ts'
 import { HostProcess, MIB, progress } from './process.ts'
-import { p99 } from './tickets.ts'
 
 export const PARTS = ['rates', 'latency', 'restart', 'writes'] as const
 const HEAP_MIB = 512

@@ -75,7 +75,3 @@ export async function verify(tickets: Tickets, { id, counters }: Tally): Promise
 export async function inParallel(count: number, run: (at: number) => Promise<void>): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, at) => run(at)))
 }
-
-export function p99(times: readonly number[]): number {
-  return Float64Array.from(times).sort()[Math.floor(times.length * 0.99)]!
-}

@@ -1,8 +1,6 @@
 // The processes of the suite `restart-traffic`: hosts, and a remote caller. Each reports the end of its task to the parent.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { connect, connectStore, defineStore, openStore } from 'quorate'
 import type { CallOptions } from '@quorate/core'
@@ -48,14 +46,6 @@ const keyOf = (n: number): string => `${n}/note`
 const countOf = ({ kind, megabytes }: Part): number => (megabytes * 1e6) / ITEM_BYTES[kind]
 const many = (length: number, run: (n: number) => Promise<unknown>): Promise<unknown[]> =>
   Promise.all(Array.from({ length }, (_, n) => run(n)))
-
-export async function freePorts(hosts: number): Promise<Part['ports']> {
-  const servers = Array.from({ length: 2 * hosts }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return Array.from({ length: hosts }, (_, at) => [ports[at]!, ports[hosts + at]!])
-}
 
 /** Sends queries with default options at a fixed rate, and resolves once every shard has answered. */
 async function query(part: Part, read: Read): Promise<void> {

@@ -1,7 +1,7 @@
 // The commands by which operators add, drain and remove hosts, whatever stores the cluster runs.
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import type { Verification, VerifyOptions } from './status.ts'
+import type { ClientOperation, Verification, VerifyOptions } from './status.ts'
 
 /** Options of an admin command that changes the cluster. */
 export interface OrderOptions extends CallOptions {
@@ -222,6 +222,19 @@ export interface SetAdmin {
    * ```
    */
   abandonRestore(options?: CallOptions): Promise<boolean>
+  /**
+   * Shows an import, export, backup or restore in the status for five seconds.
+   *
+   * Repeat the call about once a second, and the status also has the remaining time. The `quorate` command does so by itself.
+   *
+   * @throws `INVALID_ARGUMENT` if a field of `operation` is invalid.
+   *
+   * @example
+   * ```ts
+   * await cluster.admin.reportProgress({ kind: 'import', subject: 'orders', step: 'writing', progress: 0.4 })
+   * ```
+   */
+  reportProgress(operation: ClientOperation, options?: CallOptions): Promise<void>
 }
 
 /** The commands of `cluster.admin`. */

@@ -1,5 +1,8 @@
 // What sets and services report to operators: their redundancy, and the results of verification.
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
+import type { ClientOperation } from '../protocol/client-operation.ts'
+
+export type { ClientOperation }
 
 /** The redundancy of one set. */
 export interface SetStatus {
@@ -53,6 +56,8 @@ export interface StoreStatus {
   readonly problems: readonly string[]
   /** The records of a store with `perKey`; absent for other stores. */
   readonly records?: RecordCounts | undefined
+  /** The secondary indexes that the responding hosts declare; absent if there are none. */
+  readonly indexes?: readonly IndexStatus[] | undefined
   /** The part of the store's `bytes` that idempotency keys and their responses take; absent if there are none. */
   readonly idempotencyBytes?: number | undefined
   /**
@@ -79,6 +84,37 @@ export interface RecordCounts {
   readonly migrating: number
   /** Records whose migration has failed. Their calls fail, and their timers wait. */
   readonly failed: number
+}
+
+/** A secondary index of a custom store. During a deployment, one name can appear with two lists of fields. */
+export interface IndexStatus {
+  /** The name of the index in the store's definition. */
+  readonly name: string
+  /** The fields of the index. */
+  readonly fields: readonly string[]
+  /** The responding hosts that declare the index. */
+  readonly hosts: readonly NodeId[]
+  /** The number of entries in one copy: one for each record, or for each distinct element of an array field. */
+  readonly entries: number
+  /** An estimate of the heap that one copy takes in memory. It is part of the store's `bytes`. */
+  readonly bytes: number
+  /** Whether every shard has a replica with the complete index. Until then, reads of the index can wait. */
+  readonly isAvailable: boolean
+  /** The hosts that are building the index. */
+  readonly builds: readonly IndexBuildStatus[]
+}
+
+/** The build of an index on one host. */
+export interface IndexBuildStatus {
+  /** The id of the host. */
+  readonly host: NodeId
+  /** An estimate from 0 to 1, over all replicas of the store on the host. */
+  readonly progress: number
+  /**
+   * Present if the build has paused: until disk space is freed, the quota has room, a new migration
+   * has passed its trial, or a record with too many entries is shortened or deleted.
+   */
+  readonly waitsFor?: 'disk space' | 'memory' | 'migration' | 'smaller records' | undefined
 }
 
 /** A custom store on one host. The counts are of the functions that the host has run since it opened the store. */
@@ -172,6 +208,22 @@ export interface JobStatus {
   readonly stuck?: string | undefined
 }
 
+/** The progress of a long operation on a whole store or host. */
+export interface OperationStatus {
+  /** The type of the operation. A `rebuild` or `move` copies replicas to `host`. Later releases may add types. */
+  readonly kind: ClientOperation['kind'] | 'rebuild' | 'move' | 'reshard' | 'migration' | 'index'
+  /** What the operation works on, such as `store "tickets"`. */
+  readonly subject: string
+  /** The host, if each host does this work for its own replicas. */
+  readonly host?: NodeId | undefined
+  /** Human-readable name of the current step, such as `copying` or `loading`. */
+  readonly step: string
+  /** The part of the step that is done, from 0 to 1; absent if it is unknown. It can fall, for example after a retry. */
+  readonly progress?: number | undefined
+  /** An estimate of the step's remaining time at its recent pace; absent during a pause, and until the pace is known. */
+  readonly remainingMs?: number | undefined
+}
+
 /** The status of all sets and services. */
 export interface ClusterStatus {
   /** The zones that hosts have recorded with the option `zone`, in order of name; absent if there are none. */
@@ -186,6 +238,8 @@ export interface ClusterStatus {
   readonly services: readonly ServiceStatus[]
   /** How many more hosts can fail without an outage of a set, a service or the shard map; -1 during an outage. */
   readonly failuresTolerated: number
+  /** The long operations that the responding hosts know of; absent if there are none. */
+  readonly operations?: readonly OperationStatus[] | undefined
   /** The first 11 groups of `replicate` or `createReplica`, which status, verification and backups omit; absent if there is none. */
   readonly omittedGroups?: readonly string[] | undefined
   /** Says what an unfinished restore has closed; absent if there is none. */

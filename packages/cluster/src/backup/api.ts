@@ -33,6 +33,15 @@ export interface BackupProgress {
   readonly shards: number
   /** The completed sections other than keys; absent if there are none. */
   readonly sections?: readonly SectionContents[] | undefined
+  /** In a backup: what is being read; absent in the last report. */
+  readonly current?:
+    | {
+        /** `keys`, or the name of a section. */
+        readonly section: string
+        /** The part of it that is done, from 0 to 1; present for keys and custom stores. */
+        readonly progress?: number | undefined
+      }
+    | undefined
   /** What was left out and why; absent if nothing was. */
   readonly warnings?: readonly string[] | undefined
   /** What a restore discards, as compared before its first write; absent if it discards nothing. */

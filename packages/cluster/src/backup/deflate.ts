@@ -1,10 +1,24 @@
-// Compression with the interface that browsers and Node share, with a limit on the size of the
-// output.
+// Compresses and decompresses the blocks of a backup, with a limit on the size of the output. It uses `zlib` where the
+// runtime has it, because the streams of browsers have a fixed level and work in small steps. The format is the same.
 import { QuorateError } from '@quorate/core'
+
+/** At the default level, compression takes most of the processor time of a backup. */
+const LEVEL = 1
+/** The least `chunkSize` that `zlib` accepts. */
+const CHUNK_BYTES_MIN = 64
+
+type Method = 'deflateRaw' | 'inflateRaw'
+type Zlib = Record<
+  Method,
+  (bytes: Uint8Array, options: object, done: (error: Error | null, all: Uint8Array) => void) => void
+>
 
 /** The bytes, compressed. */
 export function deflated(bytes: Uint8Array): Promise<Uint8Array> {
-  return through(new CompressionStream('deflate-raw'), bytes, Number.POSITIVE_INFINITY)
+  return (
+    withZlib('deflateRaw', bytes, { level: LEVEL, chunkSize: bytes.length + CHUNK_BYTES_MIN }) ??
+    through(new CompressionStream('deflate-raw'), bytes, Number.POSITIVE_INFINITY)
+  )
 }
 
 /**
@@ -13,15 +27,36 @@ export function deflated(bytes: Uint8Array): Promise<Uint8Array> {
  * @throws QuorateError `STORAGE_CORRUPT` where they are not as many as expected
  */
 export async function inflated(bytes: Uint8Array, size: number): Promise<Uint8Array> {
-  const all = await through(new DecompressionStream('deflate-raw'), bytes, size).catch(
-    (cause: unknown) => {
-      throw new QuorateError('STORAGE_CORRUPT', 'a block of the backup cannot be decompressed', {
-        cause,
-      })
-    },
-  )
+  const inflating =
+    withZlib('inflateRaw', bytes, { maxOutputLength: size, chunkSize: size + CHUNK_BYTES_MIN }) ??
+    through(new DecompressionStream('deflate-raw'), bytes, size)
+  const all = await inflating.catch((cause: unknown) => {
+    const message = 'a block of the backup cannot be decompressed'
+    throw new QuorateError('STORAGE_CORRUPT', message, { cause })
+  })
   if (all.length === size) return all
   throw new QuorateError('STORAGE_CORRUPT', `a block has ${all.length} bytes instead of ${size}`)
+}
+
+/** Returns `undefined` in a runtime without `zlib`. */
+function withZlib(
+  method: Method,
+  bytes: Uint8Array,
+  options: object,
+): Promise<Uint8Array> | undefined {
+  // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
+  const node = Reflect.get(globalThis, 'process') as
+    | { getBuiltinModule?(name: 'zlib'): Zlib | undefined }
+    | undefined
+  const zlib = node?.getBuiltinModule?.('zlib')
+  if (zlib === undefined) return undefined
+  return new Promise((resolve, reject) => {
+    zlib[method](bytes, options, (error, all) => {
+      if (error) return reject(error)
+      // Not a Buffer, whose `slice` makes no copy.
+      resolve(new Uint8Array(all.buffer, all.byteOffset, all.length))
+    })
+  })
 }
 
 async function through(

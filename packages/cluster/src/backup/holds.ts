@@ -4,11 +4,10 @@ import type { CallOptions, Clock } from '@quorate/core'
 import type { HoldStep } from '../protocol/sections.ts'
 import type { Cut } from './cut.ts'
 import type { BackupJob } from './job.ts'
-import { isInterruption } from './section-cut.ts'
+import { mayRetrySection } from './section-cut.ts'
 import type { BackupSection, SectionSummary } from './section.ts'
 
 const RENEW_MS = 60_000
-const ATTEMPTS_MAX = 4
 
 /** The options of an export that includes what a hold has kept. */
 export interface HeldOptions extends CallOptions {
@@ -75,7 +74,7 @@ export class SectionHolds {
         // Release 0.8.0 does not know the request.
         if (isQuorateError(error, 'MALFORMED')) return undefined
         if (isQuorateError(error, 'NO_SPACE')) break
-        if (!isInterruption(error) || attempt === ATTEMPTS_MAX) throw error
+        if (!mayRetrySection(error, attempt)) throw error
         this.#job.checkSignal('the backup')
       }
     }

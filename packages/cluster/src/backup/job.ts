@@ -131,9 +131,9 @@ export class BackupJob {
     if (this.call.signal?.aborted === true) throw abortError(this.call.signal, what)
   }
 
-  report(change: Partial<BackupProgress>): void {
+  report(change: Partial<BackupProgress>, current?: BackupProgress['current']): void {
     this.progress = { ...this.progress, ...change }
-    this.#onProgress?.(this.progress)
+    this.#onProgress?.(current ? { ...this.progress, current } : this.progress)
   }
 
   completed(section: SectionContents): void {

@@ -2,17 +2,26 @@
 // backup holds the list of captures, and sends it with each later step.
 import { isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, QuorateError } from '@quorate/core'
+import { SHARD_END } from '../protocol/sections.ts'
 import type { Captured, CutOutcome, CutStep } from '../protocol/sections.ts'
 import { CutLost } from './cut.ts'
 import type { Cut, CutPart } from './cut.ts'
 import { transformed } from './records.ts'
 import type { BackupSection, SectionSummary } from './section.ts'
+import { ShardProgress } from './shard-progress.ts'
 
 const INTERRUPTIONS = new Set(['UNAVAILABLE', 'CLOSED', 'ABORTED', 'OUTCOME_UNKNOWN'])
+/** Enough for a rolling restart of three hosts. */
+const ATTEMPTS_MAX = 4
 
 /** Whether a call of a section has failed because a host has stopped. */
-export function isInterruption(error: unknown): error is QuorateError {
+function isInterruption(error: unknown): error is QuorateError {
   return isQuorateError(error) && INTERRUPTIONS.has(error.code)
+}
+
+/** Whether a call of a section begins again after attempt number `attempt`, from 1, has failed. */
+export function mayRetrySection(error: unknown, attempt: number): boolean {
+  return isInterruption(error) && attempt < ATTEMPTS_MAX
 }
 
 /** A section that can take part in a cut. */
@@ -31,6 +40,8 @@ export class SectionCut implements CutPart {
   readonly clock: Clock
   /** Whether the store may be of another moment than the cut, because a host runs release 0.8.0. */
   isLoose = false
+  /** How far the export is; absent if the shards are unknown. */
+  read: ShardProgress | undefined
   readonly section: CutSection
   readonly #options: CallOptions
   /** The unread captures. It stays `undefined` if the section's host cannot capture. */
@@ -70,8 +81,11 @@ export class SectionCut implements CutPart {
   /** Yields the records of the captured states. */
   async *export(cut: Cut): AsyncGenerator<Uint8Array, SectionSummary> {
     const records = this.section.export(this.#options, this.#captured)
+    const read = (this.read = this.#captured && new ShardProgress(this.#captured.shards.length))
     const summary = yield* transformed(records, async function* (all) {
       for await (const record of all) {
+        if (record[0] === SHARD_END) read?.endShard()
+        else read?.add(record.length)
         yield record
         cut.keepAlive()
       }

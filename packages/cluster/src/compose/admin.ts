@@ -4,11 +4,12 @@ import type { CallOptions, Clock, NodeId, Random } from '@quorate/core'
 import { rejectUnknownOptions } from '@quorate/core/internal'
 import { checkAddress } from '@quorate/runtime/internal'
 import type { ClusterAdmin, JoinOptions, OrderOptions, ReshardOptions } from '../api/admin.ts'
-import type { Verification, VerifyOptions, VerifyResult } from '../api/status.ts'
+import type { ClientOperation, Verification, VerifyOptions, VerifyResult } from '../api/status.ts'
 import { abandonRestore } from '../backup/closing.ts'
 import { decodeShardMap } from '../map/map-machine.ts'
 import { encodeRequest } from '../protocol/admin.ts'
 import type { AnyRequest, PlacementRequest } from '../protocol/admin.ts'
+import { isClientOperation } from '../protocol/client-operation.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
 import { RESHARD_SHARDS_MAX, isShardCount } from '../protocol/reshard.ts'
@@ -151,6 +152,15 @@ export class PlacementAdmin implements ClusterAdmin {
 
   abandonRestore(options: CallOptions = {}): Promise<boolean> {
     return abandonRestore(this.#restores, options)
+  }
+
+  async reportProgress(work: ClientOperation, options: CallOptions = {}): Promise<void> {
+    if (!isClientOperation(work)) {
+      const message =
+        'reportProgress: kind must be import, export, backup or restore, subject and step must be strings of at most 200 characters, and progress must be absent or from 0 to 1'
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    await this.#sender.ask({ op: 'report-progress', work }, options)
   }
 
   async forget(name: string, options: CallOptions = {}): Promise<void> {

@@ -4,6 +4,7 @@ import type { CallOptions, NodeId } from '@quorate/core'
 import { checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
 import type { Cluster, ClusterView } from '../api/cluster.ts'
 import { allShards, isHolder } from '../map/shards.ts'
+import { RECONNECT_WAIT_MS } from '../reconcile/reconnect-wait.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import { readinessRuleOf } from '../sets/readiness.ts'
 
@@ -69,11 +70,14 @@ export async function removeHost(
 ): Promise<void> {
   checkOptions('removeHost', options)
   const { admin } = cluster
+  const { clock } = cluster.host
+  const reconnectedByMs = clock.now() + RECONNECT_WAIT_MS
   let isDraining = false
   await poll(cluster, `host ${host} to drain`, options, async (step) => {
     try {
       if (!isDraining) {
-        if (!(await startDrain(cluster, host, step))) return undefined
+        if (!(await startDrain(cluster, host, step, clock.now() < reconnectedByMs)))
+          return undefined
         isDraining = true
       }
       const map = await admin.placement(step)
@@ -93,15 +97,25 @@ export async function removeHost(
   })
 }
 
-/** Resolves with `false` if the host is not a member. */
-async function startDrain(cluster: Cluster, host: NodeId, step: CallOptions): Promise<boolean> {
+/**
+ * Resolves with `false` if the host is not a member.
+ *
+ * @param mayReconnect - whether an unreachable host only delays the drain
+ */
+async function startDrain(
+  cluster: Cluster,
+  host: NodeId,
+  step: CallOptions,
+  mayReconnect: boolean,
+): Promise<boolean> {
   const refusalIn = ({ hosts, replicas }: ClusterView): QuorateError | undefined => {
-    const others = hosts.filter(
-      ({ id, state, isDead }) =>
-        id !== host && state === 'active' && !isDead && cluster.host.reachable(id),
-    )
+    const active = hosts.filter(({ id, state }) => id !== host && state === 'active')
+    const others = active.filter(({ id, isDead }) => !isDead && cluster.host.reachable(id))
+    if (others.length >= replicas) return undefined
+    if (mayReconnect && active.length >= replicas)
+      return new QuorateError('UNAVAILABLE', 'too few of the other hosts are reachable')
     const message = `cannot remove host ${host}: ${others.length} hosts would remain for ${replicas} replicas; add a host first`
-    return others.length < replicas ? new QuorateError('CONFLICT', message) : undefined
+    return new QuorateError('CONFLICT', message)
   }
   const before = await cluster.refresh(step)
   const state = before.hosts.find(({ id }) => id === host)?.state

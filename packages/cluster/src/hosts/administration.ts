@@ -6,7 +6,7 @@ import type { ConsensusReport } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** What one host knows of the running jobs. */
-export interface JobReport {
+export interface JobReport extends Pick<ClusterStatus, 'operations'> {
   /** The applied index of each local replica whose group is being moved, by the id of the move. */
   readonly applied: readonly (readonly [number, LogIndex])[]
   /** The number of groups of which the host is a voter, and of those in which it cannot vote yet. */

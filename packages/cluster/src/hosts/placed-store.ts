@@ -35,7 +35,11 @@ export interface PlacedStore {
   readonly clockOffsetMs?: number | undefined
   group(shard: ShardId): GroupId
   /** The running replica of one of its own shards. */
-  replica(shard: ShardId): { readonly replica: Replica } | undefined
+  replica(
+    shard: ShardId,
+  ):
+    | { readonly replica: Replica; readonly machine?: { info(): { readonly bytes: number } } }
+    | undefined
   hasFailed(shard: ShardId): boolean
   /** Takes a replica out of service, before its data is deleted. */
   remove(shard: ShardId): void

@@ -4,15 +4,16 @@
 // The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { NodeId, Timer, Unsubscribe } from '@quorate/core'
-import { backoffMs, checkInteger, checkOptionNames, isoTime } from '@quorate/core/internal'
+import { backoffMs, isoTime } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { within } from '@quorate/runtime/internal'
 import type { BackupOptions, BackupProgress, BackupSchedule } from '../backup/api.ts'
 import { SCHEDULED_SKIP } from '../backup/job.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import { fromJson, toJson } from '../protocol/sections.ts'
+import type { Operations } from '../sets/operations.ts'
+import { CHECK_EVERY_MS } from './backup-option.ts'
 
-const CHECK_EVERY_MS = 1_000
 const RETRY_MS = { first: 1_000, max: 300_000 }
 /** How often a cluster without data is read again. */
 const EMPTY_MS = 10_000
@@ -30,21 +31,8 @@ export interface BackupSubject {
   readonly identity: HostIdentity
   /** The group whose leader takes the backups. */
   readonly group: string
+  readonly operations: Pick<Operations, 'report'>
   backup(options: BackupOptions): AsyncIterable<Uint8Array>
-}
-
-/** @throws QuorateError `INVALID_OPTIONS` */
-export function checkBackupSchedule(schedule: BackupSchedule | undefined): void {
-  if (schedule === undefined) return
-  if (typeof schedule?.write !== 'function') {
-    const message = 'backup must be { everyMs, write }, where write stores the stream'
-    throw new QuorateError('INVALID_OPTIONS', message)
-  }
-  checkOptionNames('backup', schedule, { everyMs: true, write: true, skip: true })
-  const { skip = [] } = schedule
-  if (!Array.isArray(skip) || skip.some((name) => typeof name !== 'string'))
-    throw new QuorateError('INVALID_OPTIONS', "backup.skip must be an array such as ['blobs']")
-  checkInteger('backup.everyMs', schedule.everyMs, CHECK_EVERY_MS)
 }
 
 export class BackupScheduler {
@@ -181,7 +169,7 @@ export class BackupScheduler {
   }
 
   async #backUp(skip: readonly string[]): Promise<void> {
-    const { host, identity } = this.#subject
+    const { host, identity, operations } = this.#subject
     const { clock, logger } = host
     const time = isoTime(clock.wallNow()).replace(/[-:]|\.\d+/g, '')
     const name = `${time}-${identity.status().clusterId ?? host.cluster}.qbk`
@@ -191,7 +179,17 @@ export class BackupScheduler {
     const chunks = this.#read({
       skip,
       signal: this.#closed.signal,
-      onProgress: (progress) => (warnings = progress.warnings),
+      onProgress({ current, ...done }) {
+        warnings = done.warnings
+        if (current === undefined) return
+        const { section, progress } = current
+        operations.report({
+          kind: 'backup',
+          subject: 'the cluster',
+          step: `reading ${section}`,
+          progress,
+        })
+      },
       deferRecord: (deferred) => (record = deferred),
     })
     await this.#write(chunks[Symbol.asyncIterator](), name)

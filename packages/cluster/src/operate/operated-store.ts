@@ -99,7 +99,8 @@ export class OperatedStore implements MonitoredStore {
     // A key-value store with a fixed placement has no shard map.
     const group = `${this.#parts.store.name}-${identity.isManaged ? 'map' : 0}`
     const backup: BackupSubject['backup'] = (options) => owner.backup(options)
-    this.#backups = new BackupScheduler({ host, identity, group, backup }, schedule)
+    const { operations } = this.#parts.sets
+    this.#backups = new BackupScheduler({ host, identity, group, operations, backup }, schedule)
   }
 
   stopBackups(): void {

@@ -1,5 +1,6 @@
 // Chooses the next move among shards of unequal size. Every move or exchange lowers the sum of the squared host
 // loads, so balancing ends, and the margins keep small changes of size from starting it again.
+// With few shards or unequal zones, hosts can still differ by more than `TOLERANCE`.
 import type { NodeId, ShardId } from '@quorate/core'
 
 /** Two hosts may differ by this share of the mean load. */

@@ -3,6 +3,7 @@ import { QuorateError, isId } from '@quorate/core'
 import type { SectionRequest } from './sections.ts'
 import { THE_MAP, decodeWithData } from './admin.ts'
 import type { PlacementRequest, SetRequest } from './admin.ts'
+import { isClientOperation } from './client-operation.ts'
 import { field, passesChecks } from './field-checks.ts'
 import type { FieldCheck, RequestChecks } from './field-checks.ts'
 import { isShardCount } from './reshard.ts'
@@ -13,6 +14,7 @@ const isIdList: FieldCheck = (value) => Array.isArray(value) && value.every(isId
 const SET_CHECKS: RequestChecks<SetRequest> = {
   'set-change': { command: field.object, operation: field.any },
   'set-report': { withFacts: field.any },
+  'report-progress': { work: isClientOperation },
   forget: { name: isId },
   verify: { name: isId, restore: field.boolean },
   'kind-verify': { name: isId, restore: field.boolean },

@@ -17,6 +17,9 @@ export interface CapturedShard {
   readonly bytes?: number | undefined
 }
 
+/** The tag of the record that ends a shard in the section of a custom store. */
+export const SHARD_END = 2
+
 /** The captures of all shards of a custom store. A store that was never called has no shards. */
 export interface Captured {
   readonly hashing: number

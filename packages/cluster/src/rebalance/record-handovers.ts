@@ -116,7 +116,7 @@ class RecordCopy implements ShardCopy {
   }
 
   async fence(): Promise<void> {
-    const keepsRecords = this.#step.wasComplete || this.#continues || undefined
+    const keepsRecords = this.#keepsRecords || undefined
     const receive = { type: 'receive', token: this.#token, keepsRecords } as const
     await forEvery(this.#step.targets, (shard) => this.#shards.propose(shard, receive))
     for (const shard of this.#step.targets) this.#pieces.set(shard, 0)
@@ -157,6 +157,10 @@ class RecordCopy implements ShardCopy {
       const copy = this.#step.wasComplete ? undefined : { token: this.#token, pieces }
       return this.#shards.propose(shard, { type: 'own', copy, declared })
     })
+  }
+
+  get #keepsRecords(): boolean {
+    return this.#step.wasComplete || this.#continues
   }
 
   /**
@@ -209,8 +213,10 @@ class RecordCopy implements ShardCopy {
       const lines = (await forEvery(some, (source) => this.#read(source, isAfterSeal))).flat()
       const texts = new Map<ShardId, string>()
       for (const [shard, text] of lines) texts.set(shard, `${texts.get(shard) ?? ''}${text}\n`)
+      // A feed's scan sends each record once, and before any change of it.
+      const areNew = (!this.#keepsRecords && some.every(isScanning)) || undefined
       await forEvery([...this.#pieces.keys()], (shard) =>
-        this.#install(shard, texts.get(shard) ?? ''),
+        this.#install(shard, texts.get(shard) ?? '', areNew),
       )
     }
   }
@@ -235,11 +241,12 @@ class RecordCopy implements ShardCopy {
     })
   }
 
-  async #install(shard: ShardId, lines: string): Promise<void> {
+  async #install(shard: ShardId, lines: string, areNew?: true): Promise<void> {
     const lengthMax = pageLength(this.#shards.host.limits.commandBytesMax)
     for (let left = lines; left !== '';) {
       const [text, piece] = [firstPage(left, lengthMax), (this.#pieces.get(shard) ?? 0) + 1]
-      await this.#shards.propose(shard, { type: 'install', token: this.#token, piece }, text)
+      const entry = { type: 'install', token: this.#token, piece, areNew } as const
+      await this.#shards.propose(shard, entry, text)
       this.#pieces.set(shard, piece)
       left = left.slice(text.length)
     }

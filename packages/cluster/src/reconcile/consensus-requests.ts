@@ -12,6 +12,7 @@ import { askStarting } from './ask-starting.ts'
 import type { ReconcilerContext } from './context.ts'
 import { notLeader } from './group-leader.ts'
 import type { MapReplica } from './map-replica.ts'
+import type { ReconnectWait } from './reconnect-wait.ts'
 
 const REMEDY = 'restart it with consensus: switchable(…), which keeps its data'
 
@@ -34,6 +35,7 @@ export function consensusObjection(
 export async function proposeConsensus(
   context: ReconcilerContext,
   mapReplica: MapReplica,
+  reconnects: ReconnectWait,
   { algorithm, operation }: { readonly algorithm: string; readonly operation: string },
   timeoutMs: number,
 ): Promise<Uint8Array> {
@@ -59,7 +61,7 @@ export async function proposeConsensus(
         'NOT_SUPPORTED',
         `host ${host} cannot change to ${JSON.stringify(algorithm)}: ${reason}`,
         {
-          retryable: objection === undefined && !context.store.suspects().has(host),
+          retryable: objection === undefined && reconnects.isRetryable(operation, host),
           details: { host },
         },
       )

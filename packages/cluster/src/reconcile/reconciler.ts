@@ -22,6 +22,7 @@ import { clusterStatus } from '../sets/status.ts'
 import { AdminHandler } from './admin-handler.ts'
 import { ConsensusChanger } from './consensus-changer.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
+import { localOperations } from './local-operations.ts'
 import { MapFollower } from './map-follower.ts'
 import type { MapListener } from './map-follower.ts'
 import { MapReplica } from './map-replica.ts'
@@ -142,7 +143,11 @@ export class Reconciler implements Administration {
   }
 
   jobReport(): JobReport {
-    return { ...jobReport(this.#context, this.placement), consensus: this.#changer.report() }
+    return {
+      ...jobReport(this.#context, this.placement),
+      consensus: this.#changer.report(),
+      operations: localOperations(this.#context, this.placement),
+    }
   }
 
   consensus(reports: ReadonlyMap<NodeId, JobReport | undefined>): ConsensusProgress | undefined {
@@ -218,6 +223,8 @@ export class Reconciler implements Administration {
       this.#zone.update()
       this.#changer.update()
       this.sets.measure(this.setReplicas.failed())
+      // The first request for the status must find the pace of operations known.
+      localOperations(this.#context, this.placement)
       this.#poll(count + 1)
     })
   }

@@ -15,8 +15,10 @@ import type { SetReport } from '../sets/status.ts'
 import type { ConsensusChanger } from './consensus-changer.ts'
 import type { ReconcilerContext } from './context.ts'
 import { changeGroup, groupView, notLeader } from './group-leader.ts'
+import { localOperations } from './local-operations.ts'
 import type { MapFollower } from './map-follower.ts'
 import type { MapReplica } from './map-replica.ts'
+import { ReconnectWait } from './reconnect-wait.ts'
 import { jobReport } from './replica-progress.ts'
 
 /** The share of a request's time that a forwarded request gets, so that its failure can still be reported. */
@@ -28,6 +30,7 @@ export class SetRequests {
   readonly #follower: MapFollower
   readonly #mapReplica: MapReplica
   readonly #changer: ConsensusChanger
+  readonly #reconnects: ReconnectWait
 
   constructor(
     context: ReconcilerContext,
@@ -39,6 +42,7 @@ export class SetRequests {
     this.#follower = follower
     this.#mapReplica = mapReplica
     this.#changer = changer
+    this.#reconnects = new ReconnectWait(context.store)
   }
 
   async answer(request: SetRequest, timeoutMs: number): Promise<Uint8Array> {
@@ -49,6 +53,9 @@ export class SetRequests {
         return this.#forget(request.name, timeoutMs)
       case 'verify':
         return encodeAnswerJson(await this.#verify({ ...request, op: 'kind-verify' }, timeoutMs))
+      case 'report-progress':
+        this.#context.sets.operations.report(request.work)
+        return encodeAnswerJson(true)
       case 'set-report':
         return encodeAnswerJson({
           ...setReport(
@@ -58,6 +65,7 @@ export class SetRequests {
           ),
           leaderZone: this.#context.leaderZone,
           consensus: this.#changer.report(),
+          operations: localOperations(this.#context, this.#follower.placement),
           facts: request.withFacts === true ? this.#facts() : undefined,
         })
       default:
@@ -182,6 +190,7 @@ export class SetRequests {
           throw new QuorateError(
             'CONFLICT',
             `host ${id} is down and may still use "${name}": start it, or drain it`,
+            { retryable: this.#reconnects.isRetryable(name, id) },
           )
         }
         const report = await askJson<SetReport>(store, id, { op: 'set-report' }, timeoutMs)

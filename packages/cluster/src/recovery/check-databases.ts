@@ -4,7 +4,7 @@ import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { DurableState, GroupId, LogIndex, ShardId } from '@quorate/core'
 import { requirePart } from '@quorate/core/internal'
 import type { OfflineGroups } from '@quorate/runtime'
-import { isCheckpoint, readHostRecord, RecordDatabase, rootPrefix } from '@quorate/runtime/internal'
+import { isCheckpoint, readHostRecord, SharedDatabase, rootPrefix } from '@quorate/runtime/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import { decodeRecord } from '../identity/record.ts'
 import { groupTemplate, indexInSet, liveSets, setIdOf, shardNumber } from '../map/shards.ts'
@@ -51,7 +51,7 @@ export async function checkDatabases(groups: OfflineGroups, check: DatabaseCheck
   for (const database of databases) {
     const example = 'new ClassicLevel(directory) of classic-level 3'
     requirePart('the database of a recovery', database, ['open', 'getSync', 'keys'], example)
-    await RecordDatabase.of(database).checked.open()
+    await SharedDatabase.of(database).checked.open()
   }
   for (const store of [...(keys ? [keys] : []), ...(await customStores(groups, check))]) {
     const database = databases.find((each) => isPaired(groups, store, each))
@@ -60,7 +60,7 @@ export async function checkDatabases(groups: OfflineGroups, check: DatabaseCheck
       throw new QuorateError('INVALID_OPTIONS', message, { details: { database: 'missing' } })
     }
     const from = rootPrefix(store.prefix)
-    const roots = await RecordDatabase.of(database).checked.keys(from, `${from}~`)
+    const roots = await SharedDatabase.of(database).checked.keys(from, `${from}~`)
     const listed = roots.map((root) => Number(root.slice(from.length)))
     for (const shard of new Set([...store.shards, ...listed]))
       await checkShard(groups, store, database, shard)
@@ -68,7 +68,7 @@ export async function checkDatabases(groups: OfflineGroups, check: DatabaseCheck
 }
 
 function isPaired({ host }: OfflineGroups, store: StoreOnDisk, database: KvDatabase): boolean {
-  const stored = RecordDatabase.of(database).checked.get(`${store.prefix}/owner`)
+  const stored = SharedDatabase.of(database).checked.get(`${store.prefix}/owner`)
   const [owner = '', token = ''] = stored === undefined ? [] : decodeUtf8(stored).split('\n')
   return owner.startsWith(`host ${host} `) && store.names(token)
 }
@@ -127,7 +127,7 @@ async function customStores(
         groupTemplate(cluster)
           .replace('{set}', String(setIdOf(shard)))
           .replace('{shard}', String(indexInSet(shard))),
-      appliedIndex: (database, shard) => RecordDatabase.of(database).appliedIndex(prefix, shard),
+      appliedIndex: (database, shard) => SharedDatabase.of(database).appliedIndex(prefix, shard),
     }
     return [store]
   })

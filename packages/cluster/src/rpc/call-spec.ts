@@ -34,6 +34,8 @@ export interface Attempts {
   isRetry?: boolean | undefined
   /** Whether the call has left a silent connection. It does so only once, since its own size may cause the silence. */
   hasMoved?: boolean | undefined
+  /** Set by the exchange. Called if the call reaches its deadline, which may precede the timeout of its request. */
+  onTimeout?: (() => void) | undefined
   /** Its requests that are pending on a connection. The exchange keeps this list. */
   readonly unanswered: { readonly id: number }[]
 }

@@ -193,6 +193,7 @@ export class RoutedCall<T, Request> implements Expiring {
 
   #timeOut(): void {
     if (this.#awaitsNested()) return
+    this.#attempts.onTimeout?.()
     const failure = this.#context.failure?.()
     if (failure !== undefined && !this.#unknown()) return this.#end(failure)
     const error = failure ?? (this.#last ? errorOf(this.#last) : this.#context.exchange.refusal?.())

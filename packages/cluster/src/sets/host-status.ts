@@ -1,11 +1,12 @@
 // The part of the status that is about hosts and the shard map, with or without keys.
 import type { NodeId } from '@quorate/core'
 import type { Host, HostProgress } from '@quorate/runtime'
-import type { JobStatus, StoreUsage } from '../api/status.ts'
+import type { JobStatus, OperationStatus, StoreUsage } from '../api/status.ts'
 import type { JobReport } from '../hosts/administration.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { jobsOf } from './jobs.ts'
 import type { JobFacts } from './jobs.ts'
+import { operationsOf } from './operations.ts'
 
 /** What a host reports about itself. */
 export interface HostFacts {
@@ -53,6 +54,7 @@ export interface MapVoters {
 /** The running jobs, and what keeps further ones from starting. */
 export interface PlacementStatus {
   readonly jobs?: readonly JobStatus[]
+  readonly operations?: readonly OperationStatus[] | undefined
   readonly paused?: boolean
   readonly cordoned?: readonly NodeId[]
 }
@@ -106,6 +108,7 @@ export function placementStatus(map: ShardMap, facts: JobFacts): PlacementStatus
   const cordoned = Object.keys(map.hosts).filter((id) => map.hosts[id] === 'cordoned')
   return {
     ...(jobs.length > 0 && { jobs }),
+    ...operationsOf(facts.reports.values()),
     ...(map.paused && { paused: true }),
     ...(cordoned.length > 0 && { cordoned }),
   }

@@ -6,6 +6,7 @@ import type { Emitter } from '@quorate/core/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'
+import type { OperationStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import {
   groupOfShard,
@@ -20,6 +21,7 @@ import { memoized } from '../memoized.ts'
 import type { ReshardCheck } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
+import { Operations } from './operations.ts'
 import { SetMonitor } from './set-monitor.ts'
 import { StoreQuota } from './store-quota.ts'
 import type { StoreQuotaOptions } from './store-quota.ts'
@@ -52,7 +54,12 @@ export class LocalSets {
   /** The replicas that run or have stopped, by their number in the map. */
   readonly open: Map<ShardId, LocalShard> = new Map()
   /** The monitors of the custom stores that run here. */
-  readonly stores: Set<{ report(): StoreReport; measure(): void }> = new Set()
+  readonly stores: Set<{
+    report(): StoreReport
+    operations(): readonly OperationStatus[]
+    measure(): void
+    isIndexing(shard: ShardId): boolean
+  }> = new Set()
   /** By the name of a custom store that runs here. */
   readonly reshardChecks: Map<string, () => ReshardCheck> = new Map()
   /** Sends a request to the leader of a shard, or to one host. The cluster sets it. */
@@ -60,6 +67,7 @@ export class LocalSets {
   /** The defaults for the stores with `perKey` that are hosted from now on. Tests set them, to run one scenario in both modes. */
   databaseOptions: { readonly database?: KvDatabase; readonly databaseCacheBytes?: number } = {}
   readonly quota: StoreQuota
+  readonly operations: Operations
   readonly events: Emitter<{ change: undefined }>
   readonly store: PlacedStore
   readonly #routes = new Map<ShardId, GroupRoute>()
@@ -69,6 +77,7 @@ export class LocalSets {
 
   constructor(store: PlacedStore, quota: StoreQuotaOptions = {}) {
     this.quota = new StoreQuota(store, quota)
+    this.operations = new Operations(store.host.clock)
     this.store = store
     this.events = createEmitter(store.host.logger)
   }

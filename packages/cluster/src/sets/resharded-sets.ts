@@ -51,6 +51,7 @@ export function byPosition(report: StoreReport, shards: readonly NumberedShard[]
     failedTimers: rows(failedTimers),
     tasks: rows(tasks),
     receipts: rows(receipts),
+    indexes: report.indexes?.map((index) => ({ ...index, replicas: rows(index.replicas) })),
     records: records
       ?.filter(({ shard }) => positions.has(shard))
       .map((counts) => ({ ...counts, shard: positions.get(counts.shard) as ShardId })),

@@ -16,6 +16,7 @@ import type { ShardMap } from '../protocol/shard-map.ts'
 import { consensusProgress } from './consensus-progress.ts'
 import type { HostFacts } from './host-status.ts'
 import type { LocalSets } from './local-sets.ts'
+import { operationsOf } from './operations.ts'
 import { shownSets } from './resharded-sets.ts'
 import type { ShownSet } from './resharded-sets.ts'
 import type { QuotaReport } from './store-quota.ts'
@@ -28,7 +29,7 @@ export const REPORT_TIMEOUT_MS = 1_000
 const SERVICE_TIMEOUT_MS = 2_000
 
 /** What one host runs. */
-export interface SetReport extends QuotaReport {
+export interface SetReport extends QuotaReport, Pick<ClusterStatus, 'operations'> {
   /** Its kinds and services. */
   readonly kinds: readonly string[]
   readonly votesInMap: boolean
@@ -159,6 +160,7 @@ export async function clusterStatus(
     sets,
     services,
     failuresTolerated,
+    ...operationsOf(reports.values()),
     ...zoneStatus(map),
     ...(leaderZone && { leaderZone }),
     ...(progress && { consensus: progress }),

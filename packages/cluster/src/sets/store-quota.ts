@@ -27,6 +27,8 @@ import { StoreSizes } from './store-sizes.ts'
 const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
 /** The last commands may exceed a limit by this part of it, so that a host that refuses is also reported as full. */
 const EXCESS_RATIO = 1 / 32
+/** Indexes grow until this part of a limit. A host that commands or a restore have filled must be able to rebuild them. */
+const INDEX_RATIO = 1.25
 /** End users with `bytesPerShardMax` get only this part of a limit, so that other callers can still write, and clean up. */
 const END_USER_RATIO = 0.9
 /** The part of a limit that the failed timers and tasks of all stores may take. */
@@ -66,6 +68,8 @@ export interface ReplicaSizes {
   readonly store: string
   /** The bytes of its idempotency keys. */
   receiptBytes(): number
+  /** The bytes of its state, and those of its indexes. */
+  indexShare(): readonly [stateBytes: number, indexBytes: number]
   /** Its failed timers and tasks; `undefined` unless the map lets the shard serve, since a reshard has two copies of them. */
   failures(): { readonly bytes: number; readonly droppableBytes: number } | undefined
 }
@@ -215,6 +219,15 @@ export class StoreQuota {
     this.#unpolledBytes += Math.abs(this.#sizes.set(shard, bytes))
   }
 
+  /** Records the size of a replica in memory while its indexes grow, and returns whether they may grow further. */
+  hasIndexRoom(shard: ShardId, bytes: number): boolean {
+    const isLocal = this.#isLocal(shard)
+    if (isLocal) this.#unpolledBytes += Math.abs(this.#sizes.set(shard, bytes))
+    const { used, limit } = this.#spaceOn(this.#store.host.id, INDEX_RATIO)
+    // A replica that is moving here is not counted yet.
+    return used + (isLocal ? 0 : bytes) < limit
+  }
+
   /** From now on, the size of a shard comes from its leader. */
   closed(shard: ShardId): void {
     this.#measured.delete(shard)
@@ -256,12 +269,18 @@ export class StoreQuota {
     this.#reserve(shard, bytes)
   }
 
-  /** @throws QuorateError `NO_SPACE` unless the shards fit on their hosts with these sizes */
+  /**
+   * @param sizes - without indexes, which are assumed to keep the share that they have in this host's replicas
+   * @throws QuorateError `NO_SPACE` unless the shards fit on their hosts with these sizes
+   */
   async checkRestore(store: string, sizes: readonly (readonly [ShardId, number])[]): Promise<void> {
     await this.#refresh()
     const growths = new Map<NodeId, number>()
+    const local = [...this.replicas.values()].filter((each) => each.store === store)
+    const sumOf = (at: 0 | 1): number => local.reduce((sum, each) => sum + each.indexShare()[at], 0)
+    const ratio = 1 + sumOf(1) / Math.max(1, sumOf(0))
     for (const [shard, bytes] of sizes) {
-      const growth = bytes - (this.#sizes.shards.get(shard)?.bytes ?? 0)
+      const growth = Math.round(ratio * bytes) - (this.#sizes.shards.get(shard)?.bytes ?? 0)
       for (const host of this.#sizes.votersOf(shard))
         growths.set(host, (growths.get(host) ?? 0) + growth)
     }

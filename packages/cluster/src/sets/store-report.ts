@@ -1,6 +1,6 @@
 // What hosts tell each other about their custom stores, for the status and the quota.
 import type { ShardId } from '@quorate/core'
-import type { RecordCounts, StoreHostStatus } from '../api/status.ts'
+import type { IndexBuildStatus, RecordCounts, StoreHostStatus } from '../api/status.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
 
 /** One custom store on one host. Once it has been resharded, its shards have their numbers in the map here. */
@@ -14,6 +14,8 @@ export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
   readonly receipts?: readonly (readonly [shard: ShardId, bytes: number])[]
   /** The records of its replicas, in a store with `perKey`. */
   readonly records?: readonly RecordReport[] | undefined
+  /** The indexes that the host declares. */
+  readonly indexes?: readonly IndexReport[] | undefined
   /** The tasks of its replicas. */
   readonly tasks?: readonly (readonly [
     shard: ShardId,
@@ -32,6 +34,19 @@ export interface RecordReport extends RecordCounts {
   readonly shard: ShardId
   /** One of the failed records. */
   readonly example?: { readonly key: string; readonly error: string } | undefined
+}
+
+/** One index on one host. */
+export interface IndexReport extends Pick<IndexBuildStatus, 'waitsFor'> {
+  readonly name: string
+  readonly fields: readonly string[]
+  /** The index in each replica that serves. Progress 1: built. */
+  readonly replicas: readonly (readonly [
+    shard: ShardId,
+    entries: number,
+    bytes: number,
+    progress: number,
+  ])[]
 }
 
 /** The limits of a host. An absent limit is infinite. */

@@ -4,6 +4,7 @@ import type { NodeId, ShardId } from '@quorate/core'
 import type { SetStatus, StoreHostStatus, StoreShardStatus, StoreStatus } from '../api/status.ts'
 import { holdersOf } from '../map/shards.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
+import { indexStatus, pausedBuilds } from './index-status.ts'
 import { recordStatus } from './record-status.ts'
 import { byPosition, wholeSet } from './resharded-sets.ts'
 import type { ShownSet } from './resharded-sets.ts'
@@ -62,6 +63,8 @@ export function withStoreStatus(
   const { problem, ...records } = recordStatus(shards, running, hasUsers)
   if (problem !== undefined) problems.push(problem)
   problems.push(...unimplementedTasks(shown, running))
+  const indexes = indexStatus(shards.length, running)
+  problems.push(...indexes.flatMap(pausedBuilds))
   const idempotencyBytes = idempotencyBytesOf(shards, running)
   return {
     ...status,
@@ -72,6 +75,7 @@ export function withStoreStatus(
       shards,
       problems,
       ...records,
+      ...(indexes.length > 0 && { indexes }),
       ...timersAndTasksOf(shards, running),
       ...(idempotencyBytes > 0 && { idempotencyBytes }),
     },

@@ -1,9 +1,11 @@
 // Restores a store from its section of a backup. The section holds one snapshot for each shard. If
 // the store still assigns keys to shards as it did at the time of the backup, each snapshot is
 // restored whole. Otherwise each key is sent to the shard that it now belongs to.
-import { encodeUtf8 } from '@quorate/core'
+import { ByteWriter, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { Repartition, isMovedError } from '@quorate/runtime/internal'
+import { PAGE_BYTES } from '../backup/records.ts'
+import { SHARD_END } from '../protocol/sections.ts'
 import type { ShardUpload } from './shard-upload.ts'
 import type { StoreSpec } from './spec.ts'
 
@@ -16,7 +18,12 @@ import type { StoreSpec } from './spec.ts'
  * shards and the partitioner's fingerprint. The backup's manifest also holds these values, but the
  * importing code has no access to the manifest.
  */
-export const RECORDS = { begin: 0, data: 1, end: 2, layout: 3 } as const
+export const RECORDS: Readonly<Record<'begin' | 'data' | 'end' | 'layout', number>> = {
+  begin: 0,
+  data: 1,
+  end: SHARD_END,
+  layout: 3,
+}
 /**
  * An import uploads its buffered text once that text exceeds this many characters, counted over all
  * shards.
@@ -29,15 +36,21 @@ type Open = (shard: ShardId) => ShardUpload
 
 /**
  * Restores the first snapshot into shard 0, the second into shard 1, and so on. Each snapshot is
- * restored unchanged, including its client sessions.
+ * restored unchanged, including its client sessions. Its lines are joined into pages, because each
+ * page costs a log entry and two synced writes.
  */
 export async function importSnapshots(records: Records, open: Open): Promise<void> {
   let shard = 0
   let upload: ShardUpload | undefined
+  const page = new ByteWriter(PAGE_BYTES)
   try {
     for await (const record of records) {
+      if (record[0] !== RECORDS.data || page.length + record.length > PAGE_BYTES) {
+        await upload?.write(page.finish())
+        page.reset()
+      }
       if (record[0] === RECORDS.begin) upload = open(shard)
-      else if (record[0] === RECORDS.data) await upload?.write(record.subarray(1))
+      else if (record[0] === RECORDS.data) page.raw(record.subarray(1))
       else if (record[0] === RECORDS.end) {
         await upload?.commit()
         shard++

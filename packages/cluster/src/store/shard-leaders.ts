@@ -7,7 +7,7 @@
 // Callers number the store's original shards from 0 instead, and use the cluster-wide number only
 // for shards added by a reshard. The parameter `shard` is always the caller's number.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
-import type { CallOptions, ShardId } from '@quorate/core'
+import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { EXPIRED, MOVED, askHere, linesOf, movedError } from '@quorate/runtime/internal'
 import type { SubmitOptions } from '@quorate/runtime/internal'
@@ -18,6 +18,7 @@ import type { SendOptions } from '../routing/peer-channel.ts'
 import { protocolOf } from './form-protocol.ts'
 import type { HostRoutes } from './reshard/host-routes.ts'
 import type { StoreSpec } from './spec.ts'
+import type { ShardPlace } from './store-access.ts'
 import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged, taggedText } from './tags.ts'
 
@@ -36,6 +37,8 @@ interface LeadersContext {
   readonly spec: StoreSpec
   readonly routes: HostRoutes
   handle(): StoreHandle
+  /** The host that `handle().send` would try first, for a shard's number in the shard map. */
+  leaderOf(number: ShardId): NodeId | undefined
   /**
    * Returns the set of shards that the store had before any reshard. The first call creates the set
    * if necessary. Throws if the store's definition conflicts with the existing set.
@@ -97,6 +100,15 @@ export class ShardLeaders {
     if (response.length === MOVED.length && MOVED === String.fromCharCode(...response))
       throw movedError()
     return response
+  }
+
+  placeOf(shard: ShardId): ShardPlace | undefined {
+    const { host, handle, leaderOf } = this.#context
+    const number = this.#known(shard)
+    if (number === undefined) return undefined
+    const local = handle().serving(number)
+    const leader = local?.program.isLeader ? host.id : leaderOf(number)
+    return { number, leader, local: local?.ordered }
   }
 
   #query(number: ShardId, query: string, options: CallOptions): Promise<string> {

@@ -1,9 +1,10 @@
 // The interfaces through which store-wide operations, such as key listings and backups, reach the
 // store's shards from one host.
-import type { CallOptions, Key, ShardId } from '@quorate/core'
+import type { CallOptions, Key, NodeId, ShardId } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import type { ShardCallOptions } from '../api/sets.ts'
 import type { Layouts } from '../routing/layouts.ts'
+import type { OrderedShard } from './keys/ordered-shard.ts'
 import type { KeyRoutes } from './reshard/routes.ts'
 import type { StoreSpec } from './spec.ts'
 
@@ -30,6 +31,21 @@ export interface StoreAccess {
     sizes: readonly (readonly [ShardId, bytes: number])[],
     options: CallOptions,
   ): Promise<void>
+}
+
+/** Where a shard runs, as far as this host knows. */
+export interface ShardPlace {
+  /** The number of the shard in the shard map. */
+  readonly number: ShardId
+  readonly leader: NodeId | undefined
+  /** This host's replica, if it is running. */
+  readonly local: OrderedShard | undefined
+}
+
+/** What `each` needs in order to group its requests by host. */
+export interface EachAccess extends StoreAccess {
+  /** Returns `undefined` if only `send` can find the shard. */
+  placeOf(shard: ShardId): ShardPlace | undefined
 }
 
 /**

@@ -1,32 +1,27 @@
 // Implements `storeAdmin`, the API counterpart of the `quorate stores` CLI commands. This file
 // validates arguments. The permissions of remote clients are checked by the hosts.
-import { QuorateError, abortError, encodeUtf8, flatKey } from '@quorate/core'
-import type { CallOptions, KeyPart, ShardId } from '@quorate/core'
+import { QuorateError, abortError, flatKey, flatPrefix } from '@quorate/core'
+import type { CallOptions, ShardId } from '@quorate/core'
 import {
   activeCalls,
   checkSignal,
   checkTimeout,
-  exactJson,
   rejectUnknownOptions,
 } from '@quorate/core/internal'
-import { checkedDocument } from '@quorate/runtime/internal'
-import type { RecordDocument } from '@quorate/runtime/internal'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
-import { adminLinks } from './admin-link.ts'
-import type { AdminLink } from './admin-link.ts'
-import { RECORD_BYTES_MAX } from './records/protocol.ts'
-import { checkedKey } from './records/record-requests.ts'
+import { adminLinks, recordLink } from './admin-link.ts'
+import type { AdminLink, RecordLink, Send } from './admin-link.ts'
+import { exportRecords, importRecords, putRecord } from './records/admin-records.ts'
+import { checkedKey } from './records/checked-key.ts'
+import type { RecordResponses } from './records/protocol.ts'
 import type { StoreClient } from './store-client.ts'
 import type { FailureAction } from './timers/protocol.ts'
-import type { FailureFilter, FailureTotals, RecordWrite, StoreAdmin } from './typing/admin.ts'
+import type { FailureFilter, FailureTotals, StoreAdmin } from './typing/admin.ts'
 import type { PerKeyClient } from './typing/clients.ts'
 
 const FILTERS = ['id', 'prefix', 'key', 'shard', 'name', 'user']
 const STATES = [undefined, 'waiting', 'running', 'failed']
 const RESOLVED_ROWS = 250
-
-/** Sends one request of an admin operation, applying the operation's timeout and abort signal. */
-type Send = <T>(request: (timeoutMs: number) => Promise<T>) => Promise<T>
 
 /**
  * Returns the admin functions of a custom store, which manage its timers, tasks and records.
@@ -71,6 +66,8 @@ export function storeAdmin(
     )
   const sender = (of: string, options: CallOptions, names: readonly string[]): Send =>
     senderOf(store, of, options, names)
+  const timed = (...given: Parameters<typeof sender>): RecordLink =>
+    recordLink(link, sender(...given))
   return {
     async listTimers(options = {}) {
       const send = sender('listTimers', options, [...FILTERS, 'state', 'limit', 'after'])
@@ -91,15 +88,27 @@ export function storeAdmin(
     dismissFailures: async (filter) =>
       resolve(link, sender('dismissFailures', filter, [...FILTERS, 'all']), 'dismiss', filter),
     async getRecord(key, options = {}) {
-      const request = { op: 'get', key: checkedKey(flatKey(key)) } as const
-      const send = sender('getRecord', options, [])
-      return (await send((timeoutMs) => link.records(request, timeoutMs))).document as never
+      const request = JSON.stringify({ op: 'get', key: checkedKey(flatKey(key)) })
+      const response = await timed('getRecord', options, []).ask('get', request)
+      return (JSON.parse(response) as RecordResponses['get']).document as never
     },
     putRecord: async (record, options = {}) =>
-      write(link, sender('putRecord', options, ['overwrite']), record, options.overwrite === true),
+      putRecord(timed('putRecord', options, ['overwrite']), record, options.overwrite === true),
     async deleteRecord(key, options = {}) {
-      const send = sender('deleteRecord', options, ['etag'])
-      return (await write(link, send, { key, state: null, etag: options.etag }, true)) === 'deleted'
+      const record = { key, state: null, etag: options.etag }
+      const within = timed('deleteRecord', options, ['etag'])
+      return (await putRecord(within, record, true)) === 'deleted'
+    },
+    exportRecords(options = {}) {
+      const within = timed('exportRecords', options, ['prefix', 'forEdit', 'onProgress'])
+      const settings = { ...options, prefix: checkedKey(flatPrefix(options.prefix ?? '')) }
+      return { [Symbol.asyncIterator]: () => exportRecords(within, settings) as never }
+    },
+    async importRecords(records, options = {}) {
+      const names = ['overwrite', 'dryRun', 'onProgress']
+      // A write in flight could replace a record that the caller repairs after the abort.
+      const send = senderOf(store, 'importRecords', options, names, 'finish')
+      return importRecords(recordLink(link, send), records, options)
     },
   }
 }
@@ -108,8 +117,16 @@ export function storeAdmin(
  * Validates the options of the operation named `of`, and returns the function that sends its
  * requests. Unknown options are rejected, because ignoring a misspelt filter would make the
  * operation affect more than the caller intended.
+ *
+ * @param onAbort - what happens to the requests in flight when the signal aborts
  */
-function senderOf(store: object, of: string, options: CallOptions, names: readonly string[]): Send {
+function senderOf(
+  store: object,
+  of: string,
+  options: CallOptions,
+  names: readonly string[],
+  onAbort: 'abandon' | 'finish' = 'abandon',
+): Send {
   rejectUnknownOptions(options, [...names, 'timeoutMs', 'signal'], of)
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
   checkTimeout(timeoutMs)
@@ -119,7 +136,7 @@ function senderOf(store: object, of: string, options: CallOptions, names: readon
       const abort = (): void => reject(abortError(signal as AbortSignal, of))
       if (signal?.aborted === true) return abort()
       const sent = activeCalls(store).run(() => request(timeoutMs))
-      signal?.addEventListener('abort', abort)
+      if (onAbort === 'abandon') signal?.addEventListener('abort', abort)
       sent.finally(() => signal?.removeEventListener('abort', abort)).then(fulfil, reject)
     })
 }
@@ -167,41 +184,6 @@ async function resolve(
     after = page.next
   } while (after !== undefined)
   return totals
-}
-
-async function write(
-  { records }: AdminLink,
-  send: Send,
-  record: RecordWrite,
-  overwrite: boolean,
-): ReturnType<StoreAdmin['putRecord']> {
-  const document = documentOf(record)
-  const request = { op: 'write', documents: [document], overwrite } as const
-  const [outcome] = (await send((timeoutMs) => records(request, timeoutMs))).outcomes
-  if (typeof outcome !== 'object') return outcome as NonNullable<typeof outcome>
-  const { code, message: refusal } = outcome
-  const remedy = document.etag === undefined ? 'pass its etag, or overwrite: true' : 'read it again'
-  const message = code === 'CONFLICT' ? `${refusal}; ${remedy}` : refusal
-  throw new QuorateError(code, message, { details: { refusal } })
-}
-
-/**
- * Returns a validated copy of a record. If the caller runs on a host, this is the only validation,
- * because replicas do not validate the records that they store.
- */
-function documentOf(record: RecordWrite): RecordDocument {
-  const key = flatKey((record as RecordWrite | undefined)?.key as string | readonly KeyPart[])
-  const document = checkedDocument({ ...record, key })
-  let json: string
-  try {
-    json = JSON.stringify({ ...document, state: JSON.parse(exactJson(document.state, 'state')) })
-  } catch (cause) {
-    throw new QuorateError('INVALID_ARGUMENT', (cause as Error).message, { cause })
-  }
-  if (json.length <= RECORD_BYTES_MAX && encodeUtf8(json).length <= RECORD_BYTES_MAX)
-    return JSON.parse(json) as RecordDocument
-  const message = `a record must have at most ${RECORD_BYTES_MAX} bytes of JSON`
-  throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
 function invalid(message: string, details?: Record<string, unknown>): QuorateError {

@@ -1,6 +1,6 @@
 // The backup container: records survive any paging, and damaged or random input gets a typed error.
 import { ByteWriter, crc32c, createRandom, isQuorateError } from '@quorate/core'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { deflated, inflated } from '../../src/backup/deflate.ts'
 import {
   BackupJob,
@@ -108,9 +108,30 @@ test.each([true, false])(
   },
 )
 
+/** Starts a call as a browser would. */
+function withoutZlib<T>(call: () => T): T {
+  const modules = vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
+  try {
+    return call()
+  } finally {
+    modules.mockRestore()
+  }
+}
+
 test.each([99, 101])('a block of 100 bytes that declares %d is refused', async (size) => {
-  const unpacked = inflated(await deflated(new Uint8Array(100)), size)
-  await expect(unpacked).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+  const packed = await deflated(new Uint8Array(100))
+  const refusal = { code: 'STORAGE_CORRUPT' }
+  await expect(inflated(packed, size)).rejects.toMatchObject(refusal)
+  await expect(withoutZlib(() => inflated(packed, size))).rejects.toMatchObject(refusal)
+})
+
+test('runtimes with and without zlib read the blocks of each other', async () => {
+  const random = createRandom(SEED)
+  const bytes = Uint8Array.from({ length: 20_000 }, () => random.below(16))
+  const [ofNode, ofBrowser] = [await deflated(bytes), await withoutZlib(() => deflated(bytes))]
+  expect(ofNode.length).toBeLessThan(0.75 * bytes.length)
+  expect(await inflated(ofBrowser, bytes.length)).toEqual(bytes)
+  expect(await withoutZlib(() => inflated(ofNode, bytes.length))).toEqual(bytes)
 })
 
 test('a backup fails for a service without a section, unless the service is skipped by name', async () => {

@@ -371,7 +371,7 @@ test('testStore pages, filters and takes tuples, and invalid options are refused
     [flatKey(['eu', 10]), 10],
   ])
   expect(await all(store.each({ prefix: 't/1000' }).secret())).toEqual([['t/1000', 1]])
-  expect(() => store.each({ limit: 1 } as never)).toThrow('limit')
+  expect(() => store.each({ limit: 0 })).toThrow('limit')
   expect(() => store.each({ prefix: 1 } as never)).toThrow('prefix')
   const refused = await all(store.each({ timeoutMs: -1 }).secret())
   expect(refused).toMatchObject([{ code: 'INVALID_OPTIONS' }])

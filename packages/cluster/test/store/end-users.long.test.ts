@@ -266,18 +266,19 @@ test('allow refuses a call by returning false, and gives no access to timers or 
       }),
     async (world) => {
       const client = await connect(world, {})
-      const { records, timers } = await connectByName('counters', 'a', partsOf(world))
+      const { client: operator, timers } = await connectByName('counters', 'a', partsOf(world))
+      const admin = storeAdmin(operator)
       const calls = [
         client.key('x').add(),
         client.key('x').get(),
         client.watch.key('x').get().next(),
-        records({ op: 'get', key: 'x' }, 5_000),
+        admin.getRecord('x'),
         timers.list({ limit: 1 }, 5_000),
       ]
       for (const outcome of await Promise.all(calls.map(failure)))
         expect(outcome).toMatch(/^UNAUTHORIZED/)
       expect(await client.key('y').add()).toBe(1)
-      expect((await records({ op: 'get', key: 'y' }, 5_000)).document?.state).toEqual({ count: 1 })
+      expect((await admin.getRecord('y'))?.state).toEqual({ count: 1 })
     },
   ))
 

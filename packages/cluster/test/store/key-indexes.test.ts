@@ -18,6 +18,13 @@ test(`sorted keys equal a sorted set while it grows, empties and grows again (SO
     }
     for (const first of ['', `${random.below(2_000)}`, 'z'])
       expect([...sorted.from(first)]).toEqual([...model].filter((key) => key >= first).sort())
+    for (const end of [undefined, '', `${random.below(2_000)}`, 'z'])
+      expect([...sorted.before(end)]).toEqual(
+        [...model]
+          .filter((key) => key < (end ?? 'z'))
+          .sort()
+          .reverse(),
+      )
     // This empties whole chunks in the middle.
     for (const key of model) if (key.startsWith('1') && model.delete(key)) sorted.delete(key)
   }

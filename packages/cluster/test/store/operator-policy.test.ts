@@ -1,6 +1,6 @@
 // The policy `allowOperator` of `serveStores`, on simulated hosts.
 import { expect, test } from 'vitest'
-import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
+import { connectStore, defineStore, hostStore, serveStores, storeAdmin } from '../../src/index.ts'
 import type { Cluster, ServeStoresOptions } from '../../src/index.ts'
 import { connectByName } from '../../src/internal.ts'
 import { listenerOf, simulated } from '../support/world.ts'
@@ -27,7 +27,7 @@ test('without stores, allowOperator decides on calls, timers and records of ever
   let isOperator = true
   return simulated(serving({ allowOperator: () => isOperator }), async ({ sim }) => {
     const { clock, random, dialer } = sim.client('client')
-    const { client, timers, records } = await connectByName('notes', ['a'], {
+    const { client, timers } = await connectByName('notes', ['a'], {
       clock,
       random,
       dialer,
@@ -38,7 +38,7 @@ test('without stores, allowOperator decides on calls, timers and records of ever
         [
           typed.key('k').set('text'),
           timers.list({ limit: 1 }, 5_000),
-          records({ op: 'get', key: 'k' }, 5_000),
+          storeAdmin(client).getRecord('k'),
         ].map((request) =>
           request.then(
             () => 'allowed',
@@ -58,8 +58,8 @@ test('a narrower policy takes precedence over allowOperator', () =>
     serving({ allowOperator: () => true, allowRecords: () => false }, true),
     async ({ sim }) => {
       const { clock, random, dialer } = sim.client('client')
-      const { client, records } = await connectByName('notes', ['a'], { clock, random, dialer })
-      await expect(records({ op: 'get', key: 'k' }, 5_000)).rejects.toMatchObject({
+      const { client } = await connectByName('notes', ['a'], { clock, random, dialer })
+      await expect(storeAdmin(client).getRecord('k')).rejects.toMatchObject({
         code: 'UNAUTHORIZED',
       })
       await client.close()

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { BackupJob } from '../../src/backup/job.ts'
 import { writeBackup } from '../../src/backup/backup.ts'
 import { verifyBackup } from '../../src/backup/verify.ts'
-import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
+import { connectStore, defineStore, hostStore, serveStores, storeAdmin } from '../../src/index.ts'
 import type { BackupSection, Cluster, RemoteStoreOptions } from '../../src/index.ts'
 import { recordsOfBackup } from '../../src/store/records/backup-records.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
@@ -91,8 +91,8 @@ test('every document of a request is written, although a shard takes only one at
 
 test('a server that authorizes only timers refuses access to records', () =>
   simulated(hosting('abc'), async (world) => {
-    const { records } = await connectByName('counters', 'a', partsOf(world))
-    await expect(records({ op: 'get', key: 'k' }, TIMEOUT_MS)).rejects.toThrow('allowRecords')
+    const { client } = await connectByName('counters', 'a', partsOf(world))
+    await expect(storeAdmin(client).getRecord('k')).rejects.toThrow('allowRecords')
   }))
 
 test.each([

@@ -197,6 +197,7 @@ test.each(SEEDS)('every command, timer and task takes effect once (SOAK_SEED=%i)
       loggerOf: () => logger,
       runMs: 400_000,
       onDisk: hostsOnDisk(seed),
+      seeking: ['b', 'c'],
       limits: seed % 3 === 0 ? { commandBytesMax: 2_048 } : {},
     },
   )

@@ -3,12 +3,14 @@ import { QuorateError, createRandom, silentLogger } from '@quorate/core'
 import type { Logger } from '@quorate/core'
 import { hashRing, redisSlotHash } from '@quorate/ring'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { defineStore, hostStore, withTasks } from '../../src/index.ts'
+import { defineStore, hostStore, storeAdmin, withTasks } from '../../src/index.ts'
 import type { Cluster, ClusterOptions } from '../../src/index.ts'
 import { shardNumber } from '../../src/map/shards.ts'
 import { RecordHandovers } from '../../src/rebalance/record-handovers.ts'
 import type { LocalSets } from '../../src/sets/local-sets.ts'
+import { recordLink } from '../../src/store/admin-link.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
+import { exportPages } from '../../src/store/records/export-records.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import {
@@ -322,19 +324,11 @@ test('an export that reshards overtake has every record once, whenever it began'
     const keys = Array.from({ length: 150 }, (_, at) => `key-${at}`)
     const state = { text: 'x'.repeat(30_000) }
     const connect = () => connectByName('journals', 'a', { clock, random, dialer })
-    const { records } = await connect()
-    for (const key of keys) {
-      const documents = [{ key, version: 1, state }]
-      await records({ op: 'write', documents, overwrite: true }, 10_000)
-    }
+    await storeAdmin(part).importRecords(keys.map((key) => ({ key, version: 1, state })))
     async function* exported(): AsyncGenerator<string[]> {
-      const { records: read, description } = await connect()
-      let after: string | undefined
-      for (let shard = 0; shard < description.shards; shard += after === undefined ? 1 : 0) {
-        const page = await read({ op: 'scan', shard, after, prefix: '', forEdit: false }, 30_000)
-        after = page.next
-        yield page.documents.map(({ key }) => key)
-      }
+      const link = recordLink((await connect()).link, (request) => request(30_000))
+      for await (const page of exportPages(link, { prefix: '', forEdit: false }))
+        yield page.lines.map((line) => (JSON.parse(line) as { key: string }).key)
     }
     const exports: { pages: AsyncGenerator<string[]>; found: string[] }[] = []
     const begin = async (): Promise<void> => {

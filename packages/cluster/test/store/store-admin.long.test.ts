@@ -8,7 +8,13 @@ import {
   storeAdmin,
   withTasks,
 } from '../../src/index.ts'
-import type { ClientOf, ServeStoresOptions } from '../../src/index.ts'
+import type {
+  ClientOf,
+  ExportedRecord,
+  RecordWrite,
+  ServeStoresOptions,
+  TransferProgress,
+} from '../../src/index.ts'
 import { testStore } from '../../src/testing.ts'
 import { listenerOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 
@@ -48,6 +54,15 @@ const withMail = withTasks(orders, {
     storeAdmin(this.use(orders))
   },
 })
+
+const many = (length: number): RecordWrite[] =>
+  Array.from({ length }, (_, runs) => ({ key: ['acme', runs], state: { isBroken: true, runs } }))
+
+async function all(exported: AsyncIterable<ExportedRecord>): Promise<ExportedRecord[]> {
+  const records: ExportedRecord[] = []
+  for await (const record of exported) records.push(record)
+  return records.sort((one, other) => (one.key < other.key ? -1 : 1))
+}
 
 function onCluster(scenario: Scenario, policies?: Policies): Promise<void> {
   return simulated(
@@ -133,6 +148,64 @@ describe.each(Object.entries(subjects))('storeAdmin of %s', (_, run) => {
       expect(await store.key('k').getRecord()).toBe(0)
       expect([await admin.deleteRecord('k'), await admin.deleteRecord('k')]).toEqual([true, false])
     }))
+
+  test('exports and imports records with their timers, and reports the progress', () =>
+    run(async ({ store }) => {
+      const admin = storeAdmin(store)
+      const source = testStore(orders)
+      await storeAdmin(source).importRecords(many(30))
+      await source.key(['acme', 3]).start(3_600_000)
+      await source.key('other').start(3_600_000)
+      const exported = storeAdmin(source).exportRecords({ prefix: ['acme'] })
+      const created = { records: 30, created: 30, replaced: 0, unchanged: 0 }
+      expect(await admin.importRecords(exported, { dryRun: true })).toEqual(created)
+      expect(await all(admin.exportRecords())).toEqual([])
+
+      const last: Record<string, unknown> = {}
+      const onProgress = ({ phase, ...rest }: TransferProgress): void => void (last[phase] = rest)
+      expect(await admin.importRecords(exported, { onProgress })).toEqual(created)
+      expect(await all(admin.exportRecords({ onProgress }))).toEqual(await all(exported))
+      const done = { records: 30, progress: 1 }
+      expect(last).toEqual({ check: { records: 30 }, write: done, export: done })
+      expect((await admin.listTimers()).rows).toMatchObject([{ id: 't', state: 'waiting' }])
+      expect(await admin.importRecords(exported)).toMatchObject({ unchanged: 30 })
+
+      const edited = await admin.importRecords(async function* () {
+        for await (const record of admin.exportRecords({ forEdit: true }))
+          yield { ...record, state: { ...record.state, isBroken: false } }
+      })
+      expect(edited).toMatchObject({ replaced: 30 })
+    }))
+
+  test('an import that is refused names the record, and writes nothing', () =>
+    run(async ({ store }) => {
+      const admin = storeAdmin(store)
+      await admin.putRecord({ key: 'old', state: { runs: 1 } })
+      const changed = { key: 'old', state: { runs: 2 } }
+      const refused: readonly (readonly [unknown, string, string])[] = [
+        [changed, 'CONFLICT', 'overwrite: true'],
+        [{ key: 'old', state: null }, 'INVALID_ARGUMENT', '"state" must be'],
+        [{ key: 'new', state: { at: new Date(0) } }, 'INVALID_ARGUMENT', 'state.at (Date)'],
+        [{ key: 'new', state: {}, version: 2 }, 'INVALID_ARGUMENT', 'deploy version 2'],
+        [many(1)[0], 'INVALID_ARGUMENT', 'the same key'],
+        [null, 'INVALID_ARGUMENT', '"key" must be'],
+      ]
+      for (const [record, code, text] of refused)
+        await expect(admin.importRecords([...many(3), record as never])).rejects.toMatchObject({
+          code,
+          message: expect.stringContaining(text) as string,
+          details: { index: 3, hasWritten: false },
+        })
+      const [used, shared] = [many(3).values(), many(3).values()]
+      for (const source of [used, () => shared, 7 as never])
+        await expect(admin.importRecords(source)).rejects.toThrow(/twice.*nothing was written/)
+      const aborted = admin.importRecords(many(3), { signal: AbortSignal.abort() })
+      await expect(aborted).rejects.toMatchObject({ code: 'ABORTED' })
+      expect(await all(admin.exportRecords())).toMatchObject([{ key: 'old', state: { runs: 1 } }])
+      expect(await admin.importRecords([changed], { overwrite: true })).toMatchObject({
+        replaced: 1,
+      })
+    }))
 })
 
 test('a remote client is refused without allowAdmin and allowRecords', () =>
@@ -146,6 +219,8 @@ test('a remote client is refused without allowAdmin and allowRecords', () =>
       () => admin.getRecord('k'),
       () => admin.putRecord({ key: 'k', state: {} }),
       () => admin.deleteRecord('k'),
+      () => admin.importRecords(many(1)),
+      () => all(admin.exportRecords()),
     ]
     for (const call of calls) await expect(call()).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   }, {}))

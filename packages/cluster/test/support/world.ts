@@ -7,6 +7,7 @@ import { ProgramMachine, programOf } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { HostStart, SimCluster, SimClusterOptions } from '@quorate/sim'
 import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
+import { SeekingDatabase } from '@quorate/test-support/storage/seeking-database'
 import { TestRunner, afterEach, beforeEach, vi } from 'vitest'
 import { createCluster, defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
@@ -18,11 +19,14 @@ const seed = Number(process.env.SOAK_SEED ?? 1)
 
 /** The hosts that keep records on disk unless a scenario says otherwise, such as `SIM_ON_DISK=a,c`. */
 const ON_DISK = process.env.SIM_ON_DISK?.split(',') ?? []
+/** These of them preload their records, as hosts with a large database do. */
+const SEEKING = ON_DISK.filter((host) => host !== 'a')
 /** Both kinds of host then lead, follow and join. */
 const MIXED = ['a', 'b', 'd']
 /** A few records of each shard, so that most reads go to the database. */
 const CACHE_BYTES = 4_096
 const SYNC_MS = 2
+const LOAD_MS = 1
 
 /** The state of {@link repeatWithRecordsOnDisk} in the running test. */
 const repeat = { isNeeded: false, isRunning: false }
@@ -111,8 +115,11 @@ export async function simulated<Part>(
   {
     runMs = 200_000,
     onDisk = repeat.isRunning ? MIXED : ON_DISK,
+    seeking = SEEKING,
     ...simOptions
-  }: Partial<SimClusterOptions & { runMs: number; onDisk: readonly string[] }> = {},
+  }: Partial<
+    SimClusterOptions & { runMs: number } & Record<'onDisk' | 'seeking', readonly string[]>
+  > = {},
 ): Promise<void> {
   const running = new Map<string, ReturnType<World<Part>['on']>>()
   const databases = new Map<string, FakeDatabase>()
@@ -138,7 +145,11 @@ export async function simulated<Part>(
         ...optionsOf(host.id, consensus),
       })
       if (onDisk.includes(host.id)) {
-        const database = databases.get(host.id)?.afterCrash() ?? new FakeDatabase()
+        const Database = seeking.includes(host.id) ? SeekingDatabase : FakeDatabase
+        const database = databases.get(host.id)?.afterCrash() ?? new Database()
+        // The last seek of each iterator takes the time of all.
+        if (database instanceof SeekingDatabase)
+          database.onSeek = (key) => key.endsWith('/root/') && sleep(host.clock, LOAD_MS)
         database.beforeWrite = () => sleep(host.clock, SYNC_MS)
         databases.set(host.id, database)
         const { localSets } = cluster as StandaloneCluster & { localSets: LocalSets }

@@ -130,6 +130,7 @@ export const ADMINISTRATION: Readonly<
   'user-restore': 'admin',
   verify: 'admin',
   forget: 'admin',
+  'report-progress': 'admin',
   'user-list': 'admin',
   'user-change': 'change-of-users',
   group: 'hosts',

@@ -2,6 +2,7 @@
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from '@quorate/cluster'
 import {
   BackupJob,
+  ShardProgress,
   checkOmittedGroups,
   uncoveredKinds,
   writeBackup,
@@ -109,6 +110,7 @@ export async function* backUp(
       writer,
       new ServiceKeys(sections),
       job,
+      new ShardProgress(router.routes.serving.length),
     )
   const plan = {
     origin: { ...origin, clusterIds: cluster.clusterIds, shards: router.routes.serving.length },
@@ -131,6 +133,7 @@ async function* writeKeys(
   writer: BackupWriter,
   omitted: ServiceKeys,
   job: BackupJob,
+  read: ShardProgress,
 ): AsyncGenerator<Uint8Array> {
   let done: KeyTotals = { entries: 0, bytes: 0, shards: 0 }
   let now = done
@@ -147,14 +150,16 @@ async function* writeKeys(
       if (entries.some(marksBlobStore))
         job.warnPartial('the backup has only the metadata of a blob store that is not open')
       now = added(now, entries)
+      read.add(part.bytes.length)
       if (entries.length > 0)
         yield await writer.entries(entries.length === all.length ? part.bytes : encoded(entries))
     } else {
       now = { ...now, shards: now.shards + 1 }
       done = now
+      read.endShard()
       yield writer.numbers('end')
     }
-    job.report(now)
+    job.report(now, { section: 'keys', progress: read.progress })
   }
 }
 

@@ -1,6 +1,6 @@
 // The entries of a shard as rows of a table: version, expiry time, and the value or the number of a long value.
 import { ByteReader, ByteWriter, QuorateError, assert } from '@quorate/core'
-import type { DiskCaptures, OrderedView, Table, Visit } from '@quorate/runtime/internal'
+import type { DiskCaptures, Lookup, OrderedView, Table, Visit } from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { CapturedEntries, EntryMap } from '../machine/keyspace.ts'
@@ -65,7 +65,7 @@ export class DiskEntries implements EntryMap {
 
   get(key: RawKey): Stored | undefined {
     const stored = this.peek(key)
-    if (this.#cached.young.has(key)) return stored
+    if (this.#cached.young.get(key) !== undefined) return stored
     const bytes = stored instanceof StoredOnDisk ? 0 : valueLength(stored)
     this.#cache.add(this.#cached, key, stored ?? null, CACHED_BYTES + key.length + bytes)
     return stored
@@ -89,6 +89,21 @@ export class DiskEntries implements EntryMap {
     this.table.set(key, undefined, true)
     this.size--
     return before
+  }
+
+  /**
+   * What a command or query reads from the database for a key that was not used recently. That includes a long value,
+   * which the history needs even if it is replaced.
+   */
+  lookupOf(key: RawKey): Lookup | undefined {
+    const { young, old } = this.#cached
+    if (young.has(key) || old.has(key) || this.#written?.mayHave(key) === false) return undefined
+    return this.table.lookupOf(key, (row) => {
+      const stored = decode(row, this.values)
+      return stored instanceof StoredOnDisk
+        ? this.values.lookupOf(stored.id, stored.length)
+        : undefined
+    })
   }
 
   /**
@@ -209,8 +224,12 @@ export class DiskEntries implements EntryMap {
 
   #replace(key: RawKey, after: Stored | undefined): Stored | undefined {
     const before = this.peek(key)
-    this.#cached.young.delete(key)
-    this.#cached.old.delete(key)
+    const { young, old } = this.#cached
+    old.delete(key)
+    // A recently written key is not preloaded: a get finds it in LevelDB's write buffer, at no cost.
+    if (!this.table.preloads) young.delete(key)
+    else if (young.has(key)) young.set(key, undefined)
+    else this.#cache.add(this.#cached, key, undefined, CACHED_BYTES + key.length)
     if (before !== undefined) this.onReplaced?.(key, before)
     // A new TTL keeps the record of the value.
     if (before instanceof StoredOnDisk && !(after instanceof StoredOnDisk)) {

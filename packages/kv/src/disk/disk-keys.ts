@@ -1,7 +1,7 @@
 // Assembles the keyspace of one generation from its entries, long values and expiry index.
 import type { ByteReader, ByteWriter } from '@quorate/core'
 import { Batch, DiskCaptures, Garbage, Table } from '@quorate/runtime/internal'
-import type { Generation, Records } from '@quorate/runtime/internal'
+import type { Generation, ShardStorage } from '@quorate/runtime/internal'
 import { dataBytes } from '../machine/growth.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspaceOf } from '../machine/keyspace.ts'
@@ -32,11 +32,11 @@ export class DiskKeys {
   readonly expiries: DiskExpiries
   readonly history: SavedHistory
   readonly garbage: Garbage
-  readonly #records: Records
+  readonly #records: ShardStorage
   readonly #cache: EntryCache
 
   constructor(
-    records: Records,
+    records: ShardStorage,
     cache: EntryCache,
     range: KeyRange | undefined,
     generation: Generation = records.newGeneration(),

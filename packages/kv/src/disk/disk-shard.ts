@@ -2,7 +2,8 @@
 // memory and has the same snapshots, so one shard can have replicas of both kinds.
 //
 // That code is synchronous, but the database can read only single keys synchronously. This class
-// therefore loads each range before a command or query scans it.
+// therefore loads each range before a command or query scans it. In a large database it also
+// preloads the single keys that commands and queries name, which avoids compactions.
 //
 // Changes are buffered. A commit, in this file, writes them to the database together with the root
 // record, which has the applied index. After a crash, the replica replays its log from that index.
@@ -15,7 +16,8 @@ import type {
   MaybePromise,
 } from '@quorate/core'
 import { orderedMap } from '@quorate/runtime/internal'
-import type { Generation, Records } from '@quorate/runtime/internal'
+import type { Generation, Lookup, ShardStorage } from '@quorate/runtime/internal'
+import { rawBound } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { decodeCommand, hasPhaseVersion } from '../machine/command.ts'
@@ -33,6 +35,7 @@ import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../machine/snapshot.ts'
 import type { CapturedBlocks, RestoredState } from '../machine/snapshot.ts'
 import type { Stored } from '../machine/stored.ts'
+import { commandKeysOf } from './command-keys.ts'
 import { DiskKeys, readCounters } from './disk-keys.ts'
 import type { EntryCache } from './entry-cache.ts'
 import { readPagedState } from '../stored-formats/page-format.ts'
@@ -45,12 +48,14 @@ const COMMIT_COMMANDS = 4_096
 const COMMIT_BYTES = 8_388_608
 /** Fewer bytes of commands are not worth a synced write at shutdown. */
 const SHUTDOWN_COMMIT_BYTES = 65_536
+/** One load covers further log entries until it has this many keys. */
+const PRELOADED_KEYS = 256
 
 /** A shard on disk. */
 export class DiskShard extends Machine {
   /** Whether the host refuses writes for lack of disk space. The host then flushes its shards after deletes. */
   isSpaceLow: () => boolean = () => false
-  readonly #records: Records
+  readonly #records: ShardStorage
   readonly #cache: EntryCache
   #keys: DiskKeys
   /** The keys that are being opened or restored. */
@@ -69,7 +74,7 @@ export class DiskShard extends Machine {
   /** The first key that is left of a transferred range. A scan from the range's start would pass all deleted keys again. */
   readonly #remaining = new WeakMap<KeyRange, RawKey>()
 
-  private constructor(options: ShardMachineOptions, records: Records, cache: EntryCache) {
+  private constructor(options: ShardMachineOptions, records: ShardStorage, cache: EntryCache) {
     let first: DiskKeys | undefined
     super(options, (range) => (first = new DiskKeys(records, cache, range)).keyspace)
     this.#keys = first as DiskKeys
@@ -81,7 +86,7 @@ export class DiskShard extends Machine {
   /** Opens a shard with the state of its last commit. */
   static async open(
     options: ShardMachineOptions,
-    records: Records,
+    records: ShardStorage,
     cache: EntryCache,
   ): Promise<DiskShard> {
     const root = await records.open()
@@ -102,7 +107,7 @@ export class DiskShard extends Machine {
       snapshots: 'on-demand',
       appliedIndex: this.#index,
       restoresAtomically: true,
-      apply: (commands) => this.#applyRemaining(commands, []),
+      apply: (commands) => this.#applyPreloaded(commands, []),
       query: (query) => this.#answer(query),
       snapshot: () => this.snapshot(),
       restore: (chunks) => this.restore(chunks),
@@ -177,12 +182,17 @@ export class DiskShard extends Machine {
     return this.#records.close()
   }
 
-  #answer(bytes: Uint8Array): MaybePromise<Uint8Array> {
+  #answer(bytes: Uint8Array, isPreloaded: boolean = false): MaybePromise<Uint8Array> {
     // After a database failure, the cache could still serve reads. But no command can be applied
     // any more, so the keys would never expire.
     this.#records.check()
     const query = orElse(() => readTimed(bytes).query, undefined)
     if (query?.type === 'middle') return this.#answerMiddle()
+    const isGet = query?.type === 'get' || query?.type === 'lasting-get'
+    if (isGet && !isPreloaded && this.#records.preloads) {
+      const loading = this.#records.preloader.load(this.#lookupsOf(query.keys))
+      if (loading !== undefined) return loading.then(() => this.#answer(bytes, true))
+    }
     if (query === undefined || !('limit' in query)) return this.query(bytes)
     const keys = this.#keys
     const valueBytes = query.keysOnly ? 0 : Math.min(query.bytesMax, kvLimits.pageBytesMax)
@@ -216,6 +226,31 @@ export class DiskShard extends Machine {
     const writer = beginAnswer('middle', this.revision)
     search.write(writer)
     return writer.finish()
+  }
+
+  #lookupsOf(keys: readonly Uint8Array[]): Lookup[] {
+    const lookups: Lookup[] = []
+    for (const key of keys) {
+      const lookup = this.#keys.entries.lookupOf(rawBound(key))
+      if (lookup !== undefined) lookups.push(lookup)
+    }
+    return lookups
+  }
+
+  /** Alternates between loading the keys of some commands, and applying those commands. */
+  #applyPreloaded(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
+    if (!this.#records.preloads) return this.#applyRemaining(commands, results)
+    const lookups: Lookup[] = []
+    let end = results.length
+    for (; end < commands.length && lookups.length < PRELOADED_KEYS; end++)
+      for (const lookup of this.#lookupsOf(commandKeysOf((commands[end] as Command).payload)))
+        lookups.push(lookup)
+    const loading = this.#records.preloader.load(lookups)
+    if (loading === undefined) return this.#applyRemaining(commands, results)
+    return loading.then(async () => {
+      await this.#applyRemaining(commands.slice(0, end), results)
+      return end === commands.length ? results : this.#applyPreloaded(commands, results)
+    })
   }
 
   /**

@@ -3,7 +3,7 @@ import { PairedDatabase, checkWithoutDatabase } from '@quorate/cluster/internal'
 import type { PairingContext } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { DiskShard } from './disk-shard.ts'
@@ -144,7 +144,9 @@ export class DiskShards {
     return this.#context.host.stores(this.#context.group(shard))
   }
 
-  #records(shard: ShardId): Records {
-    return new Records(this.#database, this.#context.name, shard)
+  #records(shard: ShardId): ShardStorage {
+    const records = new ShardStorage(this.#database, this.#context.name, shard)
+    records.preloader.now = () => this.#context.host.clock.now()
+    return records
   }
 }

@@ -5,12 +5,15 @@ import type { Stored } from '../machine/stored.ts'
 /** The fractional parts of its multiples are spread evenly. */
 const GOLDEN_RATIO = 1.618_034
 
-/** The cached entries of one shard; `null`: the key is absent. */
+/** `null`: the key is absent. `undefined`: the key was written, and has not been read since. */
+type Cached = Stored | null | undefined
+
+/** The cached entries of one shard. */
 export interface CachedEntries {
   /** Used since the last turn of the cache. */
-  young: Map<RawKey, Stored | null>
+  young: Map<RawKey, Cached>
   /** Used before it; the next turn drops them. */
-  old: Map<RawKey, Stored | null>
+  old: Map<RawKey, Cached>
 }
 
 /** Keeps entries in two generations, which needs no work for an entry that is read repeatedly. */
@@ -49,7 +52,7 @@ export class EntryCache {
   }
 
   /** Keeps an entry that takes so many bytes of memory. */
-  add(entries: CachedEntries, key: RawKey, stored: Stored | null, bytes: number): void {
+  add(entries: CachedEntries, key: RawKey, stored: Cached, bytes: number): void {
     if (!this.#members.has(entries)) return
     entries.young.set(key, stored)
     this.#youngBytes += bytes

@@ -5,9 +5,13 @@ import type {
   DiskCaptures,
   Generation,
   KvDatabaseWrite,
-  Records,
+  Lookup,
+  ShardStorage,
 } from '@quorate/runtime/internal'
 import type { ValueRecords } from '../machine/stored.ts'
+
+/** A database may keep values of this size in files, which an iterator does not read. */
+const UNPRELOADED_BYTES_MIN = 32_768
 
 /** The long values of a generation. */
 export class LongValues implements ValueRecords {
@@ -17,7 +21,7 @@ export class LongValues implements ValueRecords {
   changedBytes = 0
   /** The bytes of the values that were freed since the last {@link save}. */
   freedBytes = 0
-  readonly #records: Records
+  readonly #records: ShardStorage
   readonly #prefix: string
   readonly #staged = new Map<number, KvDatabaseWrite>()
   /** The lengths of the saved values that were freed since. */
@@ -25,7 +29,7 @@ export class LongValues implements ValueRecords {
   readonly #unwritten = new Map<number, Uint8Array>()
   #firstUnsaved: number
 
-  constructor(records: Records, generation: Generation, nextId: number) {
+  constructor(records: ShardStorage, generation: Generation, nextId: number) {
     this.#records = records
     this.#prefix = `${generation.prefix}v`
     this.nextId = nextId
@@ -50,6 +54,12 @@ export class LongValues implements ValueRecords {
 
   read(id: number): Uint8Array {
     return this.#unwritten.get(id) ?? this.#records.read(this.#key(id))
+  }
+
+  /** What {@link read} would read from the database. */
+  lookupOf(id: number, length: number): Lookup | undefined {
+    if (this.#unwritten.has(id)) return undefined
+    return length < UNPRELOADED_BYTES_MIN ? { keys: [this.#key(id)] } : { keys: [], bytes: length }
   }
 
   /** All values, of which these are read in advance: hundreds of blocking reads from a disk would stall the host. */

@@ -3,7 +3,7 @@
 // only if that entry is replaced while the change is retained.
 import { ByteReader, ByteWriter } from '@quorate/core'
 import { damaged, sealedPut, sortable } from '@quorate/runtime/internal'
-import type { Batch, Generation, Records } from '@quorate/runtime/internal'
+import type { Batch, Generation, ShardStorage } from '@quorate/runtime/internal'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { readChange, writeChange } from '../machine/change.ts'
@@ -28,7 +28,7 @@ const REPLACED = 2
 
 /** The history records of a generation. Each is written once. */
 export class SavedHistory {
-  readonly #records: Records
+  readonly #records: ShardStorage
   readonly #prefix: string
   readonly #entries: DiskEntries
   #firstId = 0
@@ -38,7 +38,7 @@ export class SavedHistory {
   readonly #referenced = new Map<RawKey, number>()
   readonly #replaced = new Map<RawKey, Stored>()
 
-  constructor(records: Records, generation: Generation, entries: DiskEntries) {
+  constructor(records: ShardStorage, generation: Generation, entries: DiskEntries) {
     this.#records = records
     this.#prefix = `${generation.prefix}h`
     this.#entries = entries

@@ -1,4 +1,6 @@
 // The sizes by which the rebalancer spreads the ranges of a store over its hosts.
+// Ranges differ in size, so equal numbers of replicas would not fill hosts equally. The shard map does not store sizes,
+// so a new leader of the map measures before it balances. Hash shards, sets and stores with `ranges: false` count replicas.
 import type { ShardMap } from '@quorate/cluster'
 import type { ShardWeights } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'

@@ -1,4 +1,4 @@
-// One query for a range in several shards of a host, and its response (ADR 89). Each wraps the ordinary form for one shard.
+// One query for a range in several shards of a host, and its response. Each wraps the ordinary form for one shard.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { decodeAnswer, decodeQuery } from '../machine/query.ts'

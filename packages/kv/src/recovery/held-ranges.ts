@@ -1,7 +1,7 @@
 // Finds the ranges that a stopped replica holds, by replaying its whole log: the shard map may be ahead of it or behind.
 import type { StateMachine } from '@quorate/core'
 import type { OfflineGroups } from '@quorate/runtime'
-import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import { DiskShard } from '../disk/disk-shard.ts'
 import { EntryCache } from '../disk/entry-cache.ts'
@@ -22,7 +22,7 @@ export async function heldRanges(
   options: ShardMachineOptions,
   database: KvDatabase | undefined,
 ): Promise<readonly HeldRange[]> {
-  const records = database && new Records(new CheckedDatabase(database), name, options.shard)
+  const records = database && new ShardStorage(new CheckedDatabase(database), name, options.shard)
   const onDisk = records && (await DiskShard.open(options, records, new EntryCache(CACHE_BYTES)))
   const machine = onDisk ?? shardMachine(options)
   const target: StateMachine = onDisk?.durable() ?? machine

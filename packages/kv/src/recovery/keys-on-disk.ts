@@ -2,7 +2,7 @@
 import { HostMark } from '@quorate/cluster/internal'
 import type { StoreOnDisk } from '@quorate/cluster/internal'
 import type { OfflineGroups } from '@quorate/runtime'
-import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import { readRootHeader } from '../stored-formats/page-format.ts'
 import type { OfflineKv } from './offline-kv.ts'
 
@@ -29,7 +29,7 @@ export function keysOnDisk(
     names: (token) => hasMark(token) || marks.length === 1,
     group: (shard) => `${name}-${shard}`,
     async appliedIndex(database, shard) {
-      const root = await new Records(new CheckedDatabase(database), name, shard).open()
+      const root = await new ShardStorage(new CheckedDatabase(database), name, shard).open()
       if (root === undefined) return 0
       return root.generation === undefined ? readRootHeader(root.state).index : root.state.varint()
     },

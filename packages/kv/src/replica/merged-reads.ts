@@ -1,4 +1,4 @@
-// Serves a query for a range in several shards of this host (ADR 89). Each replica passes its own read barrier. Keys in
+// Serves a query for a range in several shards of this host. Each replica passes its own read barrier. Keys in
 // memory are then merged in place. A shard on disk, or with locked or expired keys, first reads an ordinary page.
 import { QuorateError } from '@quorate/core'
 import type { Clock, ShardId } from '@quorate/core'

@@ -1,5 +1,9 @@
-// Reads a range of all hash shards with one request per host (ADR 89). A request is routed and retried like a read of its
-// first shard. The caller reads the shards that a host has left out.
+// Reads a range of all hash shards with one request per host. Any hash shard can hold the next key, so asking each of 16
+// shards for a page of 20 keys would read 320 entries. Instead, each host merges its shards, which costs a long scan one
+// more round trip. A request is routed and retried like a read of its first shard.
+//
+// A response has everything that the scan needs of a shard, or leaves that shard for the caller to read. Continuing after
+// a partial result would read the shard at two revisions. `count` and `tx.scan` need a result per shard, and do not merge.
 import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
 import type { RoutedCalls } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'

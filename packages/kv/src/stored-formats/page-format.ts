@@ -3,7 +3,7 @@
 import { ByteReader, QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
 import { PAGES_FORMAT } from '@quorate/runtime/internal'
-import type { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import type { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { HistoryPage } from '../machine/packed-history.ts'
@@ -72,7 +72,7 @@ export function readRootHeader(root: ByteReader): {
 }
 
 /** Reads a root after its format byte. */
-export function readPagedState(records: Records, root: ByteReader): PagedState {
+export function readPagedState(records: ShardStorage, root: ByteReader): PagedState {
   const read = (id: number): Uint8Array =>
     records.read(records.prefix + id.toString(16).padStart(12, '0'))
   const { index, rootPage } = readRootHeader(root)

@@ -4,21 +4,13 @@ import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { connect, kvLimits, serveKv } from '../../src/index.ts'
 
 /** The type of the block that ends the state of a shard. */
 const END = 3
 
-function PassThrough(): TransformStream {
-  return new TransformStream(undefined, undefined, { highWaterMark: 1 })
-}
-
 test('a backup follows keys whose shard no longer exists', async () => {
-  // Compression runs in another thread and does not wait for the clock of this test. The bytes are
-  // not read here, so they pass as they are.
-  vi.stubGlobal('CompressionStream', PassThrough)
-  onTestFinished(() => void vi.unstubAllGlobals())
   const still = new StillHosts('a')
   const { clock, network } = still
   const kv = await still.store('a', {
@@ -36,7 +28,9 @@ test('a backup follows keys whose shard no longer exists', async () => {
   let entries = 0
   const backUp = async (): Promise<void> => {
     let ends = 0
-    for await (const chunk of client.backup({ onProgress: (now) => (entries = now.entries) })) {
+    // Compression runs in another thread and does not wait for the clock of this test.
+    const chunks = client.backup({ compress: false, onProgress: (now) => (entries = now.entries) })
+    for await (const chunk of chunks) {
       if (chunk[0] === END && ends++ === 0) await merge()
     }
   }

@@ -1,5 +1,5 @@
 // LevelDB must never flush a write that is newer than an open iterator or snapshot.
-import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -75,7 +75,7 @@ test('a capture on ClassicLevel survives deletes without a snapshot of LevelDB',
   const level = new ClassicLevel(directory)
   await level.open()
   const snapshot = vi.spyOn(level, 'snapshot')
-  const records = new Records(new CheckedDatabase(level), 'kv', 0)
+  const records = new ShardStorage(new CheckedDatabase(level), 'kv', 0)
   const shard = await DiskShard.open({ shard: 0 }, records, new EntryCache(0))
   onTestFinished(async () => {
     await shard.close()

@@ -1,5 +1,5 @@
 // A shard that release 0.1.0 has written as B+tree pages is migrated at its first start.
-import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import fs, { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { testCluster } from '@quorate/test-support/kv/cluster'
@@ -19,7 +19,7 @@ const pages = (): FakeDatabase =>
   new FakeDatabase(released.records.map(([key, hex]) => [key, bytesOf(hex)]))
 
 function open(database: FakeDatabase): Promise<DiskShard> {
-  const records = new Records(new CheckedDatabase(database), 'kv', 0)
+  const records = new ShardStorage(new CheckedDatabase(database), 'kv', 0)
   return DiskShard.open({ shard: 0 }, records, new EntryCache(100_000))
 }
 

@@ -1,8 +1,10 @@
 // A shard on disk against one in memory, under random commands, slow writes, crashes, captures and restores.
-// KV_DISK_SEED repeats one run.
+// In half of the runs the shard preloads its keys. KV_DISK_SEED repeats one run.
 import { deepStrictEqual, rejects } from 'node:assert'
 import { crc32c, createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
+import { SeekingDatabase } from '@quorate/test-support/storage/seeking-database'
 import { expect, test } from 'vitest'
 import { kvLimits } from '../../src/index.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
@@ -194,7 +196,10 @@ function keyOf(number: number): string {
 }
 
 test.each(SEEDS)('a shard on disk does what one in memory does, KV_DISK_SEED=%i', async (seed) => {
-  const twins = await Twins.open({ cacheBytes: [0, 200_000, 50_000_000][seed % 3] ?? 0 })
+  const twins = await Twins.open({
+    cacheBytes: [0, 200_000, 50_000_000][seed % 3] ?? 0,
+    database: seed % 4 < 2 ? new SeekingDatabase() : new FakeDatabase(),
+  })
   const run = new Run(createRandom(seed), twins, seed % 2 === 0 ? 3_600 : 960)
   for (let step = 0; step < STEPS; step++) await run.step()
   await run.end()

@@ -1,6 +1,6 @@
 // The layers below a shard on disk: the options and errors of the database, its records, and the memory that shards share.
 import { createRandom, systemClock } from '@quorate/core'
-import { Batch, CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { Batch, CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import type { Generation } from '@quorate/runtime/internal'
 import { describe, expect, test, vi } from 'vitest'
 import { openDiskShards } from '../../src/disk/disk-shards.ts'
@@ -54,7 +54,7 @@ describe('the database', () => {
 
 describe('generations', () => {
   async function opened(database = new FakeDatabase(), shard = 0, store = 'kv') {
-    const records = new Records(new CheckedDatabase(database), store, shard)
+    const records = new ShardStorage(new CheckedDatabase(database), store, shard)
     const root = await records.open()
     records.claim()
     await records.writing
@@ -117,7 +117,7 @@ describe('generations', () => {
 
   test('that are written before the replica has started stay', async () => {
     const database = new FakeDatabase()
-    const records = new Records(new CheckedDatabase(database), 'kv', 0)
+    const records = new ShardStorage(new CheckedDatabase(database), 'kv', 0)
     await records.open()
     records.fill(records.newGeneration(), new Batch())
     records.claim()

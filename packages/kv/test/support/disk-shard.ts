@@ -2,7 +2,7 @@
 import { deepStrictEqual } from 'node:assert'
 import { crc32c } from '@quorate/core'
 import type { DurableStateMachine } from '@quorate/core'
-import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import { CheckedDatabase, ShardStorage } from '@quorate/runtime/internal'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
 import type { Op } from '../../src/machine/command.ts'
@@ -13,13 +13,14 @@ import { Log } from './machine.ts'
 
 export interface TwinOptions {
   readonly cacheBytes?: number
+  readonly database?: FakeDatabase
   readonly history?: Partial<HistoryLimits>
 }
 
 export class Twins {
   /** The log, with the shard in memory. */
   readonly log: Log
-  database = new FakeDatabase()
+  database: FakeDatabase
   shard!: DiskShard
   durable!: DurableStateMachine
   readonly #options: TwinOptions
@@ -28,6 +29,7 @@ export class Twins {
 
   private constructor(options: TwinOptions) {
     this.#options = options
+    this.database = options.database ?? new FakeDatabase()
     this.log = new Log(shardMachine({ shard: 0, history: options.history }))
   }
 
@@ -42,7 +44,7 @@ export class Twins {
   async crash(): Promise<void> {
     const { cacheBytes = 0, history } = this.#options
     this.database = this.database.afterCrash()
-    const records = new Records(new CheckedDatabase(this.database), 'kv', 0)
+    const records = new ShardStorage(new CheckedDatabase(this.database), 'kv', 0)
     this.shard = await DiskShard.open({ shard: 0, history }, records, new EntryCache(cacheBytes))
     this.shard.claim()
     await records.writing

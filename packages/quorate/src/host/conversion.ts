@@ -12,7 +12,7 @@ import {
   presentHosts,
   readHostFile,
 } from '../membership/host-table.ts'
-import { hasStateDatabase } from '../state/state-database.ts'
+import { hasLevelDatabase } from '../state/level-database.ts'
 import { idOf } from './checks.ts'
 import { expectedOf } from './layout.ts'
 import type { StartOptions } from './start-options.ts'
@@ -63,7 +63,7 @@ export async function storedParts(data: string, id: string): Promise<StoredParts
       replicaCount(table) >= ROLLING_REPLICAS_MIN &&
       unreplicatedIn(join(data, id)) === undefined,
     onDisk: (['state', 'records'] as const).filter((name) =>
-      hasStateDatabase(join(data, id, name)),
+      hasLevelDatabase(join(data, id, name)),
     ),
     storage: await storedStorage(join(data, id)),
   }

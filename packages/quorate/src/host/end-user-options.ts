@@ -1,5 +1,10 @@
 // The type of the option with which a host opens its port for end users.
-import type { AuthenticateEndUser, EndUserLimits, StoreDefinition } from '@quorate/cluster'
+import type {
+  AllowIndex,
+  AuthenticateEndUser,
+  EndUserLimits,
+  StoreDefinition,
+} from '@quorate/cluster'
 
 /** The certificate of the end-user port: two files, which are reloaded every ten seconds, or PEM data. */
 export interface EndUsersTlsOptions {
@@ -19,6 +24,12 @@ export interface EndUsersOptions {
   readonly port: number
   /** Checks each token. A user who has the name of a cluster user is refused. */
   readonly authenticate: AuthenticateEndUser
+  /**
+   * Decides which ranges of an index a user may read with `each`.
+   *
+   * @defaultValue end users cannot call `each`
+   */
+  readonly allowIndex?: AllowIndex | undefined
   /**
    * Listen address of this port alone, such as `0.0.0.0`.
    *

@@ -58,6 +58,7 @@ export function planEndUsers(
       stores: names.flatMap((name) => stores.hosted.get(name) ?? []),
       listener,
       limits,
+      allowIndex: endUsers.allowIndex,
       authenticate: withoutClusterUsers(endUsers.authenticate, parts),
     })
     open.push(failure.closeEarly(server))

@@ -1,13 +1,13 @@
 // Replaces the application's functions in a running host, when a development server has evaluated their module again.
 // The host runs its own copies of the definitions, so its clients and connections outlive an edit.
 import { isDeepStrictEqual } from 'node:util'
-import type { AuthenticateEndUser, StoreDefinition } from '@quorate/cluster'
+import type { AllowIndex, AuthenticateEndUser, StoreDefinition } from '@quorate/cluster'
 import { SPEC, fingerprint, isStoreDefinition, nextSerial, specOf } from '@quorate/cluster/internal'
 import type { StoreOptions } from './options.ts'
 
 type Spec = ReturnType<typeof specOf>
 
-/** The custom stores and the `authenticate` function of one open store. */
+/** The custom stores and the functions of `endUsers` of one open store. */
 export class ReloadableCode {
   /** What to start the host with. */
   readonly options: StoreOptions
@@ -15,6 +15,7 @@ export class ReloadableCode {
   /** By store name. A definition with a higher serial number was created after the running one was loaded. */
   readonly #loadedAt = new Map<string, number>()
   #authenticate: AuthenticateEndUser | undefined
+  #allowIndex: AllowIndex | undefined
   #hasWarned = false
 
   constructor(given: StoreOptions) {
@@ -22,11 +23,14 @@ export class ReloadableCode {
     this.#authenticate = endUsers?.authenticate
     const authenticate: AuthenticateEndUser = (...args) =>
       (this.#authenticate as AuthenticateEndUser).apply(undefined, args)
+    this.#allowIndex = endUsers?.allowIndex
+    const allowIndex: AllowIndex | undefined =
+      endUsers?.allowIndex && ((read) => this.#allowIndex?.(read) ?? false)
     this.options = {
       ...given,
       // The start of the host reports invalid definitions.
       ...(areDefinitions(stores) && { stores: stores.map((one) => this.#copyOf(one)) }),
-      ...(endUsers && { endUsers: { ...endUsers, authenticate } }),
+      ...(endUsers && { endUsers: { ...endUsers, authenticate, allowIndex } }),
     }
   }
 
@@ -41,9 +45,11 @@ export class ReloadableCode {
   /** Loads the functions of a repeated `openStore` call. Returns `false`, and loads none, if that needs a restart. */
   reload({ stores = [], endUsers }: StoreOptions): boolean {
     const specs = stores.map(specOf)
+    if (typeof endUsers?.allowIndex !== typeof this.#allowIndex) return false
     if (specs.length !== this.#specs.size || !specs.every((spec) => this.#fits(spec))) return false
     for (const spec of specs) this.#load(spec)
     this.#authenticate = endUsers?.authenticate
+    this.#allowIndex = endUsers?.allowIndex
     return true
   }
 
@@ -93,7 +99,7 @@ export function withoutCode(options: StoreOptions): object {
   return {
     ...options,
     stores: undefined,
-    endUsers: endUsers && { ...endUsers, authenticate: undefined, stores },
+    endUsers: endUsers && { ...endUsers, authenticate: undefined, allowIndex: undefined, stores },
   }
 }
 
@@ -109,7 +115,7 @@ function shapeOf({ program, partitioner, tasks, replicas, snapshots }: Spec): un
     [commands, queries, tasks?.functions ?? {}].map((functions) => Object.keys(functions).sort()),
     Object.keys(migrations),
     fingerprint(partitioner),
-    [program.migrationFailuresMax, program.idempotencyWindowMs],
+    [program.migrationFailuresMax, program.idempotencyWindowMs, program.indexes],
     [tasks?.concurrency, tasks?.concurrencyByName],
   ]
 }

@@ -17,8 +17,8 @@ import type { OpenOptions, OpenedStore, ServingStore } from './store-handle.ts'
  * running.
  *
  * Calls in one process with the same `data` and equal options share one store, which stays open
- * until every caller has closed it. For hot reload, the latest call's `stores` and
- * `endUsers.authenticate` replace the running ones. If more than the functions of a custom store
+ * until every caller has closed it. For hot reload, the latest call's `stores` and the
+ * functions of `endUsers` replace the running ones. If more than the functions of a custom store
  * has changed, the host restarts, which closes the earlier handles.
  *
  * @example

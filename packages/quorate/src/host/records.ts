@@ -1,12 +1,12 @@
 // Decides where a host keeps the records of its custom stores: the option `records`, or else where they are already.
 import { dirname, join } from 'node:path'
 import type { Cluster } from '@quorate/cluster'
-import { StoreDatabase, specOf, storesOnDisk } from '@quorate/cluster/internal'
+import { StoreInDatabase, specOf, storesOnDisk } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import type { Logger } from '@quorate/core'
 import type { KvDatabase } from '@quorate/kv'
 import { checkConversionSpace } from '../state/conversion-space.ts'
-import { StateDatabase, hasStateDatabase, removeRemains } from '../state/state-database.ts'
+import { LevelDatabase, hasLevelDatabase, removeRemains } from '../state/level-database.ts'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 import { loadLevel } from './state.ts'
@@ -45,7 +45,7 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
     )
   }
   const directory = join(data, idOf(options), 'records')
-  const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
+  const previous = hasLevelDatabase(directory) ? 'disk' : 'memory'
   const place = records ?? previous
   const specs = options.stores?.map((store) => specOf(store)) ?? []
   const names = specs.map(({ name }) => name)
@@ -53,7 +53,7 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
   const isSwitch = place !== previous && (hasRecords || place === 'memory')
   if (isSwitch) checkConversionSpace(dirname(directory), place, 'records')
   const isUsed = place === 'disk' || previous === 'disk'
-  const database = isUsed ? new StateDatabase(directory, await loadLevel()) : undefined
+  const database = isUsed ? new LevelDatabase(directory, await loadLevel()) : undefined
   return {
     async open(cluster, logger, start) {
       await removeRemains(directory)
@@ -78,18 +78,18 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
 /** Lets the host delete the records of a store that was removed from its options, once the store's shards are deleted. */
 async function pairRemoved(
   cluster: Cluster,
-  database: StateDatabase,
+  database: LevelDatabase,
   hosted: readonly string[],
 ): Promise<void> {
   for (const name of await storesOnDisk(cluster, database))
-    if (!hosted.includes(name)) await StoreDatabase.start(cluster, name, { database })?.ready
+    if (!hosted.includes(name)) await StoreInDatabase.start(cluster, name, { database })?.ready
 }
 
 /** Converts all stores, also those whose definition the host no longer has. */
-async function leave(cluster: Cluster, database: StateDatabase, logger: Logger): Promise<void> {
+async function leave(cluster: Cluster, database: LevelDatabase, logger: Logger): Promise<void> {
   const names = await storesOnDisk(cluster, database)
   const leaving = names.map(
-    async (name) => StoreDatabase.start(cluster, name, { database, leaveDatabase: true })?.ready,
+    async (name) => StoreInDatabase.start(cluster, name, { database, leaveDatabase: true })?.ready,
   )
   await Promise.allSettled(leaving)
   await Promise.all(leaving)

@@ -10,6 +10,7 @@ const FILES = ['caFile', 'certFile', 'keyFile'] as const
 const END_USERS = [
   'port',
   'authenticate',
+  'allowIndex',
   'bind',
   'origins',
   'tls',
@@ -90,6 +91,8 @@ function checkEndUsers({ endUsers }: StoreOptions): void {
   )
     throw invalid('endUsers must have a port and a function authenticate')
   rejectUnknownOptions(endUsers, END_USERS, 'the option endUsers')
+  if (endUsers.allowIndex !== undefined && typeof endUsers.allowIndex !== 'function')
+    throw invalid(`endUsers.allowIndex must be a function, got ${shown(endUsers.allowIndex)}`)
   checkInteger('endUsers.port', endUsers.port, 0, 65_535)
   checkInteger('endUsers.connectionsPerAddressMax', endUsers.connectionsPerAddressMax, 1, 10_000)
   checkHostName('endUsers.bind', endUsers.bind)

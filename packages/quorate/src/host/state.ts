@@ -5,7 +5,7 @@ import type { HostedKv, KvOptions } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import type { ClassicLevel } from 'classic-level'
 import { checkConversionSpace } from '../state/conversion-space.ts'
-import { StateDatabase, hasStateDatabase, removeRemains } from '../state/state-database.ts'
+import { LevelDatabase, hasLevelDatabase, removeRemains } from '../state/level-database.ts'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 import { isUsed } from './storage-pairing.ts'
@@ -46,12 +46,12 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
     )
   }
   const directory = join(data, idOf(options), 'state')
-  const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
+  const previous = hasLevelDatabase(directory) ? 'disk' : 'memory'
   const isSwitch = state !== undefined && state !== previous
   const hasLog = isUsed(dirname(directory))
   if (isSwitch) checkConversionSpace(dirname(directory), state)
   const isOnDisk = state === 'disk' || previous === 'disk'
-  const database = isOnDisk ? new StateDatabase(directory, await loadLevel()) : undefined
+  const database = isOnDisk ? new LevelDatabase(directory, await loadLevel()) : undefined
   const leaveDatabase = state === 'memory'
   return {
     kv: database ? { ...kv, database, leaveDatabase } : kv,

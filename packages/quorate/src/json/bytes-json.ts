@@ -1,5 +1,7 @@
 // Bytes in JSON and back: text where they are well-formed UTF-8, otherwise `{"base64": …}`.
 
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
 /** Bytes as JSON has them. */
 export type BytesJson = string | { readonly base64: string }
 
@@ -26,7 +28,7 @@ export function bytesOfJson(value: unknown): Uint8Array | undefined {
 /** The text of well-formed UTF-8 bytes. */
 export function textOf(bytes: Uint8Array): string | undefined {
   try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+    return decoder.decode(bytes)
   } catch {
     return undefined
   }

@@ -3,21 +3,25 @@
 import { QuorateError } from '@quorate/core'
 
 const NUMBER = /-?\d[\d.eE+-]*/g
+/** A number keeps 15 digits. Digits that follow no delimiter are part of a string. */
+const MAY_BE_ROUNDED = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]{1,15}[eE]\+?\d{3})/
+
+/** Like `JSON.parse`, but throws instead of rounding a long ID, or storing a huge number as `null`. */
+export function parseRecordJson(text: string): unknown {
+  const value: unknown = JSON.parse(text)
+  checkNumbers(text, refuse)
+  return value
+}
 
 /**
- * Like `JSON.parse`, but throws instead of rounding a long ID, or storing a huge number as `null`.
+ * The checks of {@link parseRecordJson}, for valid JSON.
  *
  * @param onRounded - gets a rounded number with a fraction or exponent, which may be a measurement and not an ID
  */
-export function parseRecordJson(
-  text: string,
-  onRounded: (number: string) => void = refuse,
-): unknown {
-  const value: unknown = JSON.parse(text)
-  for (const number of roundedNumbers(text))
+export function checkNumbers(json: string, onRounded: (number: string) => void): void {
+  for (const number of roundedNumbers(json))
     if (/^-?\d+$/.test(number) || !Number.isFinite(Number(number))) refuse(number)
     else onRounded(number)
-  return value
 }
 
 /**
@@ -32,8 +36,7 @@ export function rejectRoundedIds(json: string): void {
 
 /** The numbers in valid JSON that are beyond the safe integers, and would be printed with other digits. */
 export function roundedNumbers(json: string): string[] {
-  // A number keeps 15 digits.
-  if (!/[\d.]{16}|\d[eE]\+?\d{3}/.test(json)) return []
+  if (!MAY_BE_ROUNDED.test(json)) return []
   const withoutStrings = json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"/g, '')
   return (withoutStrings.match(NUMBER) ?? []).filter((number) => {
     const stored = Number(number)

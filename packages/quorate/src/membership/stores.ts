@@ -1,5 +1,5 @@
 // Custom stores as `status`, `top` and the console present them.
-import type { SetStatus, StoreStatus } from '@quorate/cluster'
+import type { IndexStatus, SetStatus, StoreStatus } from '@quorate/cluster'
 import type { KvStatus } from '@quorate/kv'
 
 /** The set of a custom store. */
@@ -50,6 +50,34 @@ export function idempotencyLines(status: KvStatus): readonly string[] {
     if (percent < 50) return share
     return `${share}; if space is short, ${isOnDisk ? '' : 'raise the quota now, and '}shorten idempotencyWindowMs for later keys`
   })
+}
+
+/** A row for each index: its store, name, fields, entries, bytes and state. */
+export function indexRows(status: KvStatus): readonly (readonly string[])[] {
+  return storesOf(status).flatMap(({ name, store }) =>
+    (store.indexes ?? []).map((index) => [
+      name,
+      index.name,
+      index.fields.join(','),
+      String(index.entries),
+      String(index.bytes),
+      indexState(index, store),
+    ]),
+  )
+}
+
+/** Such as `available`, or `available; building on b (40%); not declared on c`. */
+function indexState({ hosts, isAvailable, builds }: IndexStatus, store: StoreStatus): string {
+  const building = builds.map(
+    ({ host, progress, waitsFor }) =>
+      `${host} (${Math.floor(100 * progress)}%${waitsFor ? `, waiting for ${waitsFor}` : ''})`,
+  )
+  const lacking = store.hosts.map(({ id }) => id).filter((id) => !hosts.includes(id))
+  return [
+    isAvailable ? 'available' : 'unavailable',
+    ...(building.length > 0 ? [`building on ${building.join(', ')}`] : []),
+    ...(lacking.length > 0 ? [`not declared on ${lacking.join(', ')}`] : []),
+  ].join('; ')
 }
 
 /** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration, with the records that are left. */

@@ -1,11 +1,13 @@
 // Progress of a long command on standard error: at most ten times a second on a terminal, once
 // every five seconds elsewhere, never with --json.
+import type { OperationStatus } from '@quorate/cluster'
+import { RemainingTime } from '@quorate/core/internal'
 import { printable } from './report.ts'
 
 /** Shows how far something is. */
 export interface Progress {
-  /** Shows the current progress. */
-  update(text: () => string): void
+  /** Shows a text. With `progress`, from 0 to 1, it adds the percentage and the remaining time. */
+  update(text: () => string, progress?: number): void
   end(): void
 }
 
@@ -17,13 +19,17 @@ export function createProgress(
 ): Progress {
   const terminal = stream.isTTY === true
   const everyMs = terminal ? 100 : 5_000
+  const time = new RemainingTime()
   let last = now()
   let shown = false
   return {
-    update(text) {
-      if (!enabled || now() - last < everyMs) return
-      last = now()
-      const line = printable(text())
+    update(text, progress) {
+      if (!enabled) return
+      const nowMs = now()
+      time.observe(nowMs, progress)
+      if (nowMs - last < everyMs) return
+      last = nowMs
+      const line = printable(withTimeLeft(text(), { progress, remainingMs: time.estimate(nowMs) }))
       stream.write(terminal ? `\r\u001b[K${line}` : `${line}\n`)
       shown = terminal
     },
@@ -33,11 +39,24 @@ export function createProgress(
   }
 }
 
-/** The remaining time, for the end of a progress line; empty if it is unknown. */
-export function timeLeft(part: number | undefined, seconds: number): string {
-  if (part === undefined || part <= 0 || seconds < 1) return ''
-  const percent = Math.min(100, Math.floor(part * 100))
-  const left = Math.max(0, Math.ceil((seconds * (1 - part)) / part))
-  const [minutes, rest] = [Math.floor(left / 60), left % 60]
-  return `, ${percent} %, ${minutes === 0 ? '' : `${minutes} min `}${rest} s left`
+/** Such as `2 h 5 min left` or `40 s left`; empty if the time is unknown. */
+export function timeLeft(remainingMs: number | undefined): string {
+  if (remainingMs === undefined) return ''
+  const seconds = Math.ceil(remainingMs / 1_000)
+  const minutes = Math.floor(seconds / 60)
+  if (minutes >= 60) return `${Math.floor(minutes / 60)} h ${minutes % 60} min left`
+  return `${minutes === 0 ? '' : `${minutes} min `}${seconds % 60} s left`
+}
+
+/** Such as `40%`; empty if the progress is unknown. */
+export function percent(progress: number | undefined): string {
+  return progress === undefined ? '' : `${Math.min(100, Math.floor(100 * progress))}%`
+}
+
+/** Adds the progress and the remaining time to a text, as far as they are known. */
+export function withTimeLeft(
+  text: string,
+  { progress, remainingMs }: Pick<OperationStatus, 'progress' | 'remainingMs'> = {},
+): string {
+  return [text, percent(progress), timeLeft(remainingMs)].filter(Boolean).join(', ')
 }

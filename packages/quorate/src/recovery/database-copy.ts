@@ -5,18 +5,18 @@ import { join } from 'node:path'
 import type { KvDatabase } from '@quorate/kv'
 import { CheckedDatabase, checkDatabaseFiles } from '@quorate/runtime/internal'
 import { loadLevel } from '../host/state.ts'
-import { StateDatabase, hasStateDatabase } from '../state/state-database.ts'
+import { LevelDatabase, hasLevelDatabase } from '../state/level-database.ts'
 
 /** Runs `work` on an open copy of the database in `directory`, or without one if the host has no such database. */
 export async function withDatabaseCopy<T>(
   directory: string,
   work: (database: KvDatabase | undefined) => Promise<T>,
 ): Promise<T> {
-  if (!hasStateDatabase(directory)) return work(undefined)
+  if (!hasLevelDatabase(directory)) return work(undefined)
   checkDatabaseFiles(join(directory, 'keys'))
   // After a crash, the next start of the host removes a directory of this name.
   const copy = `${directory}.deleted`
-  const database = new StateDatabase(copy, await loadLevel())
+  const database = new LevelDatabase(copy, await loadLevel())
   await rm(copy, { recursive: true, force: true })
   try {
     await mkdir(copy)

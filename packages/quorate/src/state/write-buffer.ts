@@ -1,5 +1,5 @@
-// Lets the write buffer of LevelDB grow with the database. Random reads make LevelDB merge each flushed buffer into all
-// levels, so each flush rewrites up to the whole database, and a larger buffer means fewer flushes.
+// Lets the write buffer of LevelDB grow with the database. Random gets, which remain for reads that cannot be preloaded,
+// make LevelDB merge each flushed buffer into all levels. A larger buffer means fewer flushes.
 //
 // The size of the buffer is fixed while the database is open, but it takes memory only as it fills. The database is
 // therefore opened with the largest size, and flushed early while it is small.
@@ -20,12 +20,6 @@ export function largestBufferBytes(totalBytes: number = memoryLimits().totalByte
 export function bufferBytes(databaseBytes: number, freeBytes: number): number {
   const fitting = (freeBytes / AMPLE_FREE_BYTES) * BUFFER_BYTES.min
   return clamp(Math.min(BUFFER_RATIO * databaseBytes, fitting))
-}
-
-/** The size of all table files, from the property `leveldb.stats`, whose columns are level, files and MiB. */
-export function databaseBytesIn(stats: string): number {
-  const levels = [...stats.matchAll(/^ *\d +\d+ +(\d+)/gm)]
-  return levels.reduce((sum, [, mebibytes]) => sum + Number(mebibytes) * MIB, 0)
 }
 
 function clamp(bytes: number): number {

@@ -311,6 +311,23 @@ describe('an overview', () => {
     expect(statusLines(busy).join('\n')).toMatch(/^jobs\nshard 0 +move +50% +stuck: why +b → a$/m)
   })
 
+  it('shows the progress and the remaining time of operations, as far as they are known', () => {
+    const operations = [
+      {
+        kind: 'rebuild',
+        subject: 'replicas',
+        host: 'b',
+        step: 'loading',
+        progress: 0.5,
+        remainingMs: 90_000,
+      },
+      { kind: 'backup', subject: 'the cluster', step: 'reading blobs' },
+    ] as const
+    expect(statusLines({ ...status, operations }).join('\n')).toMatch(
+      /^operations\nreplicas on host b +rebuild +loading +50% +1 min 30 s left\nthe cluster +backup +reading blobs$/m,
+    )
+  })
+
   it('has the hosts of the map, also where the status is older than that', () => {
     const placement = { version: 3, shards: [], hosts: { a: 'active', c: 'active' } }
     const { hosts } = overviewOf(status, placement as unknown as ShardMap)

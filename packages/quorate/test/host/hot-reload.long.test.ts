@@ -36,6 +36,26 @@ it('a repeated openStore replaces commands and authenticate, and earlier clients
   expect(await remote.shard(0).call()).toBe('new 3')
 })
 
+it('a repeated openStore replaces allowIndex', async () => {
+  const list = defineStore({
+    name: 'list',
+    perKey: { n: 0 },
+    indexes: { byN: ['n'] },
+    commands: {},
+    queries: { n: ({ n }) => n },
+  })
+  const open = (isAllowed: boolean) => {
+    const endUsers = { port: 0, authenticate: () => ({ user: 'ann' }), allowIndex: () => isAllowed }
+    return openStore({ data, shards: 1, stores: [list], endUsers })
+  }
+  await using first = await open(true)
+  await using remote = await connectStore(list, first.endUsersAddress!, { token: 'ann' })
+  const read = () => remote.each({ index: 'byN', where: {} }).n().next()
+  expect((await read()).done).toBe(true)
+  await using _second = await open(false)
+  await expect(read()).rejects.toThrow('allowIndex does not allow')
+})
+
 it('a stopped query runs again after a reload, even if only its closure has changed', async () => {
   const storeOf = (isEndless: boolean) => {
     const read = () => {

@@ -6,7 +6,7 @@ import { stopInTurn } from '../../src/dev/supervisor/local-cluster.ts'
 import { parsePeers } from '../../src/cli/host/node.ts'
 import { CommandEnd, exitCodes, exitOf, exitOfCode } from '../../src/process/exit-codes.ts'
 import { createLogger } from '../../src/output/log.ts'
-import { createProgress } from '../../src/output/progress.ts'
+import { createProgress, timeLeft } from '../../src/output/progress.ts'
 import { bytesAsJson, counted, printable, shown, table } from '../../src/output/report.ts'
 
 describe('exit codes', () => {
@@ -149,6 +149,16 @@ describe('progress', () => {
     progress.end()
     expect(written).toHaveLength(11)
     expect(written.at(-1)).toBe('\r\u001b[K')
+  })
+  it('has a percentage, and the remaining time except after a pause', () => {
+    const { written, progress, at } = watch(false)
+    const seconds = [0, 1, 2, 3, 4, 5, 100]
+    for (const [percent, second] of seconds.entries()) {
+      at(1_000 * second)
+      progress.update(() => 'read', percent / 100)
+    }
+    expect(written).toEqual(['read, 5%, 1 min 35 s left\n', 'read, 6%\n'])
+    expect([400, 7_500_000].map(timeLeft)).toEqual(['1 s left', '2 h 5 min left'])
   })
   it('is a line every five seconds elsewhere, and nothing where disabled', () => {
     const { written, progress, at } = watch(false)

@@ -150,7 +150,7 @@ it('HTTP refuses an internal command, and a client by name needs a custom partit
   const response = await fetch(`${httpAddress}/v1/stores/doors/unlock?key=front`, request)
   expect([response.status, await response.text()]).toEqual([
     400,
-    expect.stringContaining('only ring; internal commands'),
+    expect.stringContaining('only ring, note; internal commands'),
   ])
   await expect(connectStore('ledger', clientAddress)).rejects.toThrow('option partitioner')
   const client = await connectStore<typeof ledger>('ledger', clientAddress, { partitioner })
@@ -162,6 +162,7 @@ it.each([
   [{ stores: undefined }, 'endUsers.stores must list'],
   [{ stores: ['door'] }, 'out of doors, ledger'],
   [{ authenticate: undefined }, 'a function authenticate'],
+  [{ allowIndex: true }, 'endUsers.allowIndex must be a function'],
   [{ origins: ['*'] }, 'endUsers.origins must'],
   [{ limits: { callsPerSecond: 0 } }, 'limits.callsPerSecond'],
   [{ tls: { certFile: 'cert.pem' } }, 'endUsers.tls must'],
@@ -170,7 +171,7 @@ it.each([
   expect(open(options as EndUsersOptions)).rejects.toThrow(message),
 )
 
-it('serve takes authenticate and limits from a module, and renews the certificate', async () => {
+it('serve takes authenticate, allowIndex and limits from a module, and renews the certificate', async () => {
   const data = await mkdtemp(join(tmpdir(), 'quorate-end-users-'))
   onTestFinished(() => rm(data, { recursive: true, force: true }))
   const renew = async (): Promise<StoreClientOptions> => {
@@ -193,7 +194,7 @@ it('serve takes authenticate and limits from a module, and renews the certificat
   }).map(([name, value]) => `--${name}=${value}`)
   await writeFile(
     join(data, 'auth.mjs'),
-    'export const authenticate = (user) => ({ user }), limits = { callBytesMax: 1024 }',
+    'export const authenticate = (user) => ({ user }), limits = { callBytesMax: 1024 }, allowIndex = () => true',
   )
   const parse = (args: string[]) =>
     servedHost(withServe(new Command()).parse(args, { from: 'user' }).opts())
@@ -201,6 +202,8 @@ it('serve takes authenticate and limits from a module, and renews the certificat
   const host = await runHost(parse(flags), silentLogger)
   onTestFinished(() => host.close())
   expect(await outcome(ring(host.endUsersAddress, first, 'x'.repeat(1_024)))).toBe('LIMIT_EXCEEDED')
+  await using page = await connectStore<typeof doors>('doors', host.endUsersAddress!, first)
+  expect((await page.each({ index: 'byNote' }).note().next()).done).toBe(true)
   const second = await renew()
   await host.reload()
   expect(await ring(host.endUsersAddress, second)).toBe('ada')

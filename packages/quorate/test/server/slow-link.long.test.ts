@@ -2,9 +2,10 @@
 import { once } from 'node:events'
 import { connect as connectSocket, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
-import { serveStores } from '@quorate/cluster'
+import { connectStore as connectWithParts, serveStores } from '@quorate/cluster'
+import { systemClock } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
-import { webSocketListener } from '@quorate/transport-ws'
+import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { TestContext } from 'vitest'
 import { QuorateError, connect, connectStore, defineStore, openStore } from '../../src/index.ts'
@@ -104,6 +105,27 @@ test.concurrent.for(Object.keys({ ...OF_STORE, ...OF_KEYS }))(
     expect(links[0]!.copies() + links[1]!.copies()).toBe(1)
   },
 )
+
+test.concurrent('a large query crosses a slow link once, although the client pauses while it sends', async (context) => {
+  const link = await slowLink(context)
+  const system = systemClock()
+  let isSending = false
+  // The connection sets its timer for the first attempt later than the call does.
+  const setTimer: typeof system.setTimer = (delayMs, callback) => {
+    if (isSending) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
+    return system.setTimer(delayMs, callback)
+  }
+  const client = await connectWithParts(notes, [`${link.address}/stores`], {
+    clock: { ...system, setTimer },
+    dialer: webSocketDialer(),
+  })
+  context.onTestFinished(() => client.close())
+  isSending = true
+  const text = client.key('large', LONG).text()
+  setImmediate(() => (isSending = false))
+  expect(await text).toHaveLength(TEXT.length)
+  expect(link.copies()).toBe(1)
+})
 
 test.concurrent('a client leaves a host that refuses its slow upload', async (context) => {
   let [chosen, refusing, refusals] = [-1, -1, 0]

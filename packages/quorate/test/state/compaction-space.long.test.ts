@@ -1,12 +1,12 @@
 // The compactions and the write buffer of LevelDB. A compaction that fills the volume keeps its partial output, and the database takes no more deletes.
 import { join } from 'node:path'
-import { CheckedDatabase } from '@quorate/runtime/internal'
+import { CheckedDatabase, databaseBytesIn } from '@quorate/runtime/internal'
 import { ClassicLevel } from 'classic-level'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import { mountVolume, usedMebibytes } from '@quorate/test-support/system/volumes'
 import { type TestContext, expect, test, vi } from 'vitest'
-import { StateDatabase } from '../../src/state/state-database.ts'
-import { bufferBytes, databaseBytesIn, largestBufferBytes } from '../../src/state/write-buffer.ts'
+import { LevelDatabase } from '../../src/state/level-database.ts'
+import { bufferBytes, largestBufferBytes } from '../../src/state/write-buffer.ts'
 
 const DATA_MIB = 200
 /** The low-water mark, less one log segment. */
@@ -16,7 +16,7 @@ const value = new Uint8Array(16_384)
 
 async function nearlyFullDatabase(context: TestContext, shards: number) {
   const volume = mountVolume(context, DATA_MIB + FREE_MIB)
-  const level = new StateDatabase(join(volume, 'state'), ClassicLevel)
+  const level = new LevelDatabase(join(volume, 'state'), ClassicLevel)
   const database = new CheckedDatabase(level)
   await database.open()
   context.onTestFinished(() => level.close())
@@ -61,7 +61,7 @@ test('close waits for all steps of a compaction', async (context) => {
 
 async function roomyDatabase() {
   const directory = temporaryDirectory()
-  const level = directory.own(new StateDatabase(join(directory.path, 'state'), ClassicLevel))
+  const level = directory.own(new LevelDatabase(join(directory.path, 'state'), ClassicLevel))
   const database = new CheckedDatabase(level)
   await database.open()
   return { level, database }

@@ -1,4 +1,5 @@
 // Repeats a read while the page is visible, and keeps the last result through failures.
+// Pages poll instead of watching, because the cost of a watch grows with all writes.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { ApiError } from './api.ts'
 

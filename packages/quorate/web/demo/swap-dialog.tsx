@@ -103,7 +103,8 @@ export function SwapDialog({
             <p class="callout good" role="status">
               <b>{method.done}</b>{' '}
               {result.calls &&
-                `${result.calls.failed} of ${result.calls.total} calls failed during the swap. `}
+                `${result.calls.failed} of ${result.calls.total} calls failed during the swap, and the slowest took ${Math.ceil(result.calls.slowestMs)} ms. `}
+              {result.calls?.errors.map((error) => `${error}. `)}
               The charts of the overview continue, and mark the swap.
             </p>
             <details>

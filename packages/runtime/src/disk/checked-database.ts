@@ -7,6 +7,8 @@ import { checkDatabaseFiles } from './database-files.ts'
 import { DatabaseScheduler } from './database-scheduler.ts'
 import { freeBytesOf, isVolumeFull } from './free-space.ts'
 import { LevelCompactions, NO_KEYS } from './level-compactions.ts'
+import { PreloadedRows } from './preloaded-rows.ts'
+import type { FoundRows } from './preloaded-rows.ts'
 
 /** The length of the checksum that precedes each value. */
 export const CHECKSUM_BYTES = 4
@@ -20,6 +22,9 @@ const keyBytes = /* @__PURE__ */ new Uint8Array(256)
 
 /** A key with its value. */
 export type Row = readonly [key: string, value: Uint8Array]
+
+/** Resolves with the first record at or after a key, unverified. The previous call must have ended. */
+export type Seek = (key: string) => Promise<Row | undefined>
 
 /** The optional parts of `abstract-level`. */
 interface Level extends KvDatabase {
@@ -38,6 +43,12 @@ interface RowIterator {
   close?(): Promise<void>
 }
 
+/** An iterator of `classic-level`. */
+interface SeekingIterator extends Required<RowIterator> {
+  seek(key: string): void
+  next(): Promise<Row | undefined>
+}
+
 /**
  * The first change of a database that has failed since it was opened. It can leave a part of a record in the log of
  * LevelDB, which goes on to confirm later batches of all shards and stores, and drops them when it is opened again.
@@ -48,6 +59,8 @@ const schedulers = new WeakMap<KvDatabase, DatabaseScheduler>()
 
 /** A database whose values have checksums, whose errors have codes, and which takes no change after a failed one. */
 export class CheckedDatabase {
+  /** Single reads take their records from here if they can. */
+  readonly preloaded: PreloadedRows = new PreloadedRows()
   readonly #database: Level
   readonly #scheduler: DatabaseScheduler
   readonly #level: LevelCompactions | undefined
@@ -75,6 +88,7 @@ export class CheckedDatabase {
   }
 
   async open(): Promise<void> {
+    this.preloaded.clear()
     try {
       await this.#database.open()
     } catch (error) {
@@ -122,6 +136,9 @@ export class CheckedDatabase {
 
   /** Reads a value without verifying it. */
   getSealed(key: string): Uint8Array | undefined {
+    const preloaded = this.preloaded.take(key)
+    // An iterator shows an empty record for a value that the database keeps in a file.
+    if (preloaded !== undefined && preloaded?.length !== 0) return preloaded ?? undefined
     try {
       return this.#database.getSync(key, ENCODINGS)
     } catch (error) {
@@ -135,6 +152,37 @@ export class CheckedDatabase {
     const getMany = database.supports && database.getMany?.bind(database)
     // It holds a snapshot, as an iterator does.
     return getMany ? this.#iterate(() => getMany(keys, ENCODINGS)) : []
+  }
+
+  /** Whether the database supports {@link preload}, and gains by it. */
+  get prefersSeeks(): boolean {
+    const database = this.#database
+    return this.#level?.prefersSeeks === true && !!database.supports && 'iterator' in database
+  }
+
+  /**
+   * Opens an iterator for `read`, and adds the records that it finds to {@link preloaded}.
+   *
+   * @param end - follows all keys that are sought. The next key after it should never be deleted.
+   */
+  preload(end: string, read: (seek: Seek, found: FoundRows) => Promise<void>): Promise<void> {
+    const iterate = async (): Promise<FoundRows> => {
+      const found: FoundRows = new Map()
+      const iterator = this.#database.iterator?.({ ...ENCODINGS, lte: end }) as SeekingIterator
+      const seek: Seek = (key) => {
+        iterator.seek(key)
+        return iterator.next()
+      }
+      try {
+        await read(seek, found)
+        // An iterator skips an unreadable file, which can hold both a record and its mirror. It reports that only at its end.
+        await seek(end)
+        return found
+      } finally {
+        await iterator.close()
+      }
+    }
+    return this.preloaded.fill(() => this.#iterate(iterate))
   }
 
   /** Whether a record can be read and has the right checksum. */
@@ -169,7 +217,8 @@ export class CheckedDatabase {
       }
       return rows
     }
-    const options = { ...ENCODINGS, gte, lt, limit, highWaterMarkBytes: 262_144 }
+    const highWaterMarkBytes = Math.min(262_144, Math.ceil(bytesMax))
+    const options = { ...ENCODINGS, gte, lt, limit, highWaterMarkBytes }
     return this.#iterate(() => readRows(iterator(options), limit, bytesMax))
   }
 
@@ -214,7 +263,13 @@ export class CheckedDatabase {
   /** Every batch is synced: after a loss of power LevelDB can have a synced one and lack an earlier one that was not. */
   write(writes: KvDatabaseWrite[]): Promise<void> {
     const database = this.#database
-    const batch = (): Promise<void> => database.batch(writes, { ...ENCODINGS, sync: true })
+    const batch = async (): Promise<void> => {
+      try {
+        await database.batch(writes, { ...ENCODINGS, sync: true })
+      } finally {
+        this.preloaded.forget(writes)
+      }
+    }
     if (!this.#isFlushing && database.isFlushDue?.() === true) this.#flush()
     return this.#change('write', () => this.#level?.pace(writes).then(batch) ?? batch())
   }

@@ -4,7 +4,7 @@ import { CapturedTable } from './captured-table.ts'
 import { DELETED_KEYS_MAX, sealedPut } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
 import { sortable } from './key-encoding.ts'
-import type { Batch, Generation, Records } from './records.ts'
+import type { Batch, Generation, ShardStorage } from './shard-storage.ts'
 import { Table } from './table.ts'
 
 /** Matches a pin after the prefix of its generation. It ends with the name of its value. */
@@ -28,7 +28,7 @@ interface Held extends DiskCapture {
 
 /** The captures of one generation. */
 export class DiskCaptures {
-  readonly #records: Records
+  readonly #records: ShardStorage
   readonly #generation: Generation
   /** The prefixes before this key belong to earlier processes. */
   readonly #firstPrefix: string
@@ -36,7 +36,7 @@ export class DiskCaptures {
   #count = 0
   #keptBytes = 0
 
-  constructor(records: Records, generation: Generation) {
+  constructor(records: ShardStorage, generation: Generation) {
     this.#records = records
     this.#generation = generation
     this.#firstPrefix = this.#nextPrefix()

@@ -1,6 +1,6 @@
 // Decides when the deleted data of a shard is worth a compaction. LevelDB compacts only as it is written to, and deletes
 // write almost nothing.
-import type { Records } from './records.ts'
+import type { ShardStorage } from './shard-storage.ts'
 
 /** A compaction also rewrites neighbouring records, which is not worthwhile for less than this. */
 const RECLAIMED_BYTES_MIN = 4_194_304
@@ -41,7 +41,7 @@ export class Garbage {
   }
 
   /** Reclaims the disk space of committed deletes in the background. */
-  compact(records: Records): void {
+  compact(records: ShardStorage): void {
     this.#compacting.push(this.#peakBytes)
     this.#peakBytes = this.#liveBytes()
     const dequeue = (): void => void this.#compacting.shift()

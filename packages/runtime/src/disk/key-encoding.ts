@@ -43,6 +43,14 @@ export function descending(prefix: string): KeyOrder {
   }
 }
 
+/** Whether two database keys are the ascending and the descending form of one key, after prefixes of this length. */
+export function areMirrors(name: string, mirror: string, prefixLength: number): boolean {
+  if (mirror.length !== name.length + 1) return false
+  for (let at = prefixLength; at < name.length; at++)
+    if (name.charCodeAt(at) + mirror.charCodeAt(at) !== MIRROR_SUM) return false
+  return true
+}
+
 /** A number as a short string that sorts like the number, and after every hexadecimal digit. */
 export function sortable(number: number): string {
   const digits = number.toString(36)

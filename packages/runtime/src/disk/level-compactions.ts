@@ -15,6 +15,10 @@ const STEP_BYTES = 16_777_216
 const SMALL_FLUSH_BYTES = 8_388_608
 /** A compaction writes files of 2 MiB, so a file of this size is a flushed write buffer. */
 const FLUSHED_FILE_BYTES = 4_194_304
+/** In a smaller database, the compactions that gets cause cost less processor time than seeks would (ADR 123). */
+const SEEKS_FROM_BYTES = 8_589_934_592
+/** The size of the database is measured once in this many uses. */
+const USES_PER_MEASUREMENT = 4_096
 /** Matches a line such as ` 17:2097152['first' @ 5 : 1 .. 'last' @ 9 : 1]`. Stored keys are printable ASCII without spaces. */
 const TABLE_FILE = /^ \d+:(\d+)\['(\S+) ?' @ .* \.\. '(\S+) ?' @ /gm
 
@@ -25,10 +29,18 @@ interface Level extends KvDatabase {
   getProperty(name: string): string
 }
 
+/** The size of all table files, from the property `leveldb.stats`, whose columns are level, files and MiB. */
+export function databaseBytesIn(stats: string): number {
+  const levels = [...stats.matchAll(/^ *\d +\d+ +(\d+)/gm)]
+  return levels.reduce((sum, [, mebibytes]) => sum + Number(mebibytes) * 1_048_576, 0)
+}
+
 export class LevelCompactions {
   readonly #level: Level
   /** The bytes written since the free space was checked. */
   #uncheckedBytes = 0
+  #prefersSeeks = false
+  #usesLeft = 0
 
   /** `undefined` unless the database is LevelDB. */
   static of(database: KvDatabase): LevelCompactions | undefined {
@@ -40,6 +52,19 @@ export class LevelCompactions {
 
   private constructor(level: Level) {
     this.#level = level
+  }
+
+  /** Whether the database is so large that single reads should avoid gets; see `preloader.ts`. */
+  get prefersSeeks(): boolean {
+    if (this.#usesLeft-- > 0) return this.#prefersSeeks
+    try {
+      const stats = this.#level.getProperty('leveldb.stats')
+      this.#prefersSeeks = databaseBytesIn(stats) >= SEEKS_FROM_BYTES
+      this.#usesLeft = USES_PER_MEASUREMENT
+    } catch {
+      // The database is closed, which the next read reports.
+    }
+    return this.#prefersSeeks
   }
 
   /** Call it before a write. On a nearly full volume, it flushes early and waits for the automatic compactions. */

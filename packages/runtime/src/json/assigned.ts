@@ -10,13 +10,25 @@ import type { Container } from './values.ts'
 
 const { getPrototypeOf } = Object
 
-/** Commands are synchronous, so only one has adopted objects at a time. */
-let running: Pick<AssignedObjects, 'add'> | undefined
+/** Commands are synchronous, and one that calls another is suspended, so only one has adopted objects at a time. */
+let running: Pick<AssignedObjects, 'add' | 'suspend'> | undefined
 let runningArguments: readonly unknown[] = []
 
 /** Names the arguments of the function that is about to run. */
 export function setArguments(args: readonly unknown[]): void {
   runningArguments = args
+}
+
+/**
+ * Resets the running command's objects until the returned function is called. A command that runs meanwhile may assign the
+ * same constant to another record, and neither command must see the other's changes to it.
+ */
+export function suspendAssigned(): () => void {
+  const [args, resume] = [runningArguments, running?.suspend()]
+  return () => {
+    runningArguments = args
+    resume?.()
+  }
 }
 
 /**
@@ -84,17 +96,43 @@ export class AssignedObjects {
     if (this.#before.has(value) && !wasSpared) return
     const [isArray, prototype] = [Array.isArray(value), Reflect.getPrototypeOf(value)]
     if (!isArray && prototype !== Object.prototype && prototype !== null) return
-    const members = (Array.isArray(value) ? value.slice() : { ...value }) as Container
+    const members = membersOf(value)
     if (!this.#before.has(value)) this.#before.set(value, members)
-    if (this.#before.size === 1) running = { add: this.add.bind(this) }
-    if (isArray && !Object.hasOwn(value, 'push'))
-      Reflect.defineProperty(value, 'push', WATCHED_PUSH)
-    if (prototype === Object.prototype && !(isPushed && this.#isArgument(value))) {
+    if (this.#before.size === 1) this.#becomeRunning()
+    if (prototype === Object.prototype && !(isPushed && this.#isArgument(value)))
       this.#stripped.add(value)
-      const isHidden = exchangeGetPrototypeOf(getPrototypeOf, visiblePrototypeOf)
-      Reflect.setPrototypeOf(value, isHidden ? WATCHER : null)
-    }
+    this.#watch(value)
     for (const member of Object.values(members)) this.add(member, isPushed)
+  }
+
+  /** Restores the objects. The returned function adopts them again, with their present members. */
+  suspend(): () => void {
+    const saved = Array.from(this.#before, ([object, before]) => ({
+      object,
+      before,
+      present: membersOf(object),
+    }))
+    this.restore()
+    return () => {
+      for (const { object, before, present } of saved) {
+        this.#before.set(object, before)
+        this.#watch(object)
+        setMembers(object, present)
+      }
+      this.#becomeRunning()
+    }
+  }
+
+  #becomeRunning(): void {
+    running = { add: this.add.bind(this), suspend: () => this.suspend() }
+  }
+
+  #watch(object: Container): void {
+    if (this.#stripped.has(object)) {
+      const isHidden = exchangeGetPrototypeOf(getPrototypeOf, visiblePrototypeOf)
+      Reflect.setPrototypeOf(object, isHidden ? WATCHER : null)
+    } else if (Array.isArray(object) && !Object.hasOwn(object, 'push'))
+      Reflect.defineProperty(object, 'push', WATCHED_PUSH)
   }
 
   #isArgument(value: Container): boolean {
@@ -113,13 +151,21 @@ export class AssignedObjects {
     running = undefined
     exchangeGetPrototypeOf(visiblePrototypeOf, getPrototypeOf)
     for (const [object, members] of this.#before) {
-      for (const key of Object.keys(object))
-        if (!Object.hasOwn(members, key)) Reflect.deleteProperty(object, key)
-      for (const key of Object.getOwnPropertyNames(members))
-        if (object[key] !== members[key]) Reflect.set(object, key, members[key])
+      setMembers(object, members)
       if (this.#stripped.has(object)) Reflect.setPrototypeOf(object, Object.prototype)
       else if (object['push'] === WATCHED_PUSH.value) Reflect.deleteProperty(object, 'push')
     }
     this.#before.clear()
   }
+}
+
+function membersOf(object: Container): Container {
+  return (Array.isArray(object) ? object.slice() : { ...object }) as Container
+}
+
+function setMembers(object: Container, members: Container): void {
+  for (const key of Object.keys(object))
+    if (!Object.hasOwn(members, key)) Reflect.deleteProperty(object, key)
+  for (const key of Object.getOwnPropertyNames(members))
+    if (object[key] !== members[key]) Reflect.set(object, key, members[key])
 }

@@ -113,6 +113,20 @@ export function guardingBuiltIns<T>(call: () => T, isRepeatable: boolean = false
   return result
 }
 
+/**
+ * Runs functions that a guarded function calls. The outer guard covers them. A guard of their own would accept the changes
+ * that the outer function has made so far.
+ */
+export function withinGuard<T>(call: () => T): T {
+  const outer = series
+  series = 'unchecked'
+  try {
+    return call()
+  } finally {
+    series = outer
+  }
+}
+
 /** Begins a batch of functions. A comparison after each of them would cost a tenth of the throughput. */
 export function beginSeries(): void {
   series = 'begun'

@@ -17,6 +17,9 @@ import type { Container } from './values.ts'
 /** The keys that the drafts of a batch have added to each written object, in order. */
 export type AddedKeys = Map<Container, string[]>
 
+/** Every proxy has this key, which lets a draft recognize the proxies of other drafts. */
+const PROXY = Symbol('proxy')
+
 interface Undoable extends Written {
   /** The keys that were not in place, not even as deleted. */
   readonly created: string[]
@@ -80,6 +83,25 @@ export class Draft {
     return effects
   }
 
+  /** Whether the function has written to one of the properties `names` of `object`, or below one. */
+  hasWritten(object: unknown, names: ReadonlySet<string>): boolean {
+    for (const { visited, previous } of this.#written.values()) {
+      if (visited.target === object) {
+        for (const key of previous.keys()) if (names.has(key)) return true
+        continue
+      }
+      for (let at: Position = visited; at.parent !== undefined; at = at.parent)
+        if ((at.parent as Visited).target === object && names.has(at.key)) return true
+    }
+    return false
+  }
+
+  /** Reads a property of a container of the state as it was before the function ran. */
+  formerValue(container: Container, key: string | number): unknown {
+    const previous = this.#written.get(container)?.previous
+    return previous?.has(`${key}`) === true ? previous.get(`${key}`) : container[key]
+  }
+
   /** Restores the state. Later drafts of the batch must be undone first. If it is interrupted, call it again. */
   undo(): void {
     this.#isWritable = false
@@ -99,7 +121,7 @@ export class Draft {
       get: (target, key) => this.#get(large ?? target, key as string),
       set: (target, key, value) => this.#set(large ?? target, key, value),
       deleteProperty: (target, key) => this.#delete(large ?? target, key),
-      has: (target, key) => (large ?? target)[key as string] !== undefined,
+      has: (target, key) => key === PROXY || (large ?? target)[key as string] !== undefined,
       getOwnPropertyDescriptor: (target, key) => this.#descriptorOf(large ?? target, key as string),
       defineProperty: () => this.#isWritable && refuseReflection(),
       preventExtensions: refuseReflection,
@@ -176,7 +198,9 @@ export class Draft {
 
   #adopt(value: Container): void {
     if (!this.#guardsAssigned) return
-    this.#assigned ??= new AssignedObjects((each) => this.#find(each) !== undefined)
+    this.#assigned ??= new AssignedObjects(
+      (each) => PROXY in each || this.#find(each) !== undefined,
+    )
     this.#assigned.add(value)
   }
 

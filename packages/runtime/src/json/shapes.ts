@@ -1,4 +1,8 @@
-// Estimates the heap that objects save by having the same property names, which engines store only once (ADR 108).
+// Estimates the heap that objects save by having the same property names, which engines store only once.
+// One price per property would either waste most of the heap on records, or let dictionaries exhaust the heap.
+//
+// The estimate can differ between replicas. That is safe, because applying a command never depends on the quota (ADR 57).
+// The charges of end users are replicated, so they are computed without these savings.
 import { isInteger } from './key-index.ts'
 import { BYTES, footprint, textBytes } from './values.ts'
 import type { Container } from './values.ts'

@@ -9,6 +9,8 @@ import type { Container } from './values.ts'
 /** Roughly the most JSON that is processed in one step. */
 export const LINE_SIZE = 65_536
 const NEWLINE = 10
+/** The end of an item, and the beginning of one of depth 1. A value can have the same characters. */
+const BOUNDARY = '],[1,"'
 
 export type Item = readonly [depth: number, key: string, value: unknown]
 
@@ -78,10 +80,31 @@ export class ItemReader {
 
   /** The items of the lines that end in this chunk. */
   *read(chunk: Uint8Array): Generator<Item> {
+    for (const line of this.#lines(chunk)) yield* JSON.parse(line) as Item[]
+  }
+
+  /**
+   * Like {@link read}, and most items of depth 1 come with their JSON. A part of a line that begins where an item begins
+   * can be parsed only if it also ends with that item, so a boundary that is guessed wrongly is noticed.
+   */
+  *readWithJson(chunk: Uint8Array): Generator<readonly [item: Item, json?: string]> {
+    for (const line of this.#lines(chunk)) {
+      let from = 1
+      for (let end; (end = line.indexOf(BOUNDARY, from)) >= 0; from = end + 2) {
+        const json = line.slice(from, end + 1)
+        const item = itemOf(json)
+        if (item === undefined) break
+        yield [item, json]
+      }
+      for (const item of JSON.parse(line.charAt(0) + line.slice(from)) as Item[]) yield [item]
+    }
+  }
+
+  *#lines(chunk: Uint8Array): Generator<string> {
     let from = 0
     for (let end; (end = chunk.indexOf(NEWLINE, from)) >= 0; from = end + 1) {
       this.#line.raw(chunk.subarray(from, end))
-      yield* JSON.parse(decodeUtf8(this.#line.view())) as Item[]
+      yield decodeUtf8(this.#line.view())
       this.#line.reset()
     }
     this.#line.raw(chunk.subarray(from))
@@ -91,6 +114,14 @@ export class ItemReader {
   end(): void {
     if (this.#line.length === 0) return
     throw new QuorateError('MALFORMED', 'the snapshot is incomplete, or of another state machine')
+  }
+}
+
+function itemOf(json: string): Item | undefined {
+  try {
+    return JSON.parse(json) as Item
+  } catch {
+    return undefined
   }
 }
 

@@ -1,6 +1,7 @@
 // Defines a program, which is the application's code on one host: its commands, queries, migrations
 // and initial state. The functions in this file call that code.
 import { QuorateError } from '@quorate/core'
+import type { Clock } from '@quorate/core'
 import { setArguments } from '../json/assigned.ts'
 import { guardingBuiltIns } from '../json/built-ins.ts'
 import { copyOf, isContainer } from '../json/values.ts'
@@ -8,7 +9,7 @@ import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
 import { resultResponse } from './calls/messages.ts'
 import type { Invocation } from './calls/messages.ts'
-import { timeLimitsOf } from './limits/time-limits.ts'
+import { runWithin, stoppedError, timeLimitsOf } from './limits/time-limits.ts'
 import type { TimeLimitOptions, TimeLimits } from './limits/time-limits.ts'
 
 const ARGUMENTS_MAX = 131_072
@@ -33,6 +34,17 @@ export interface Program {
   readonly internal: readonly string[]
   readonly commands: Functions
   readonly queries: Functions
+  /** The fields of each secondary index, by name. */
+  readonly indexes?: Readonly<Record<string, readonly string[]>> | undefined
+  /**
+   * Returns the hash tag of a key, `undefined` if the key has none, or `null` if the store's
+   * partitioner could separate the keys of a tag. Only a store with `perKey` has this function.
+   */
+  readonly tagOf?: ((key: string) => string | null | undefined) | undefined
+  /** The `defineStore` option of the same name. */
+  readonly allowCall?:
+    | ((call: { user: string | undefined; from: string; key: string; name: string }) => unknown)
+    | undefined
   readonly limits: TimeLimits
   /**
    * The migrations by target version. `null` means that the state needs no change for that version.
@@ -102,17 +114,32 @@ export function invokeUnguarded(
   state: unknown,
   context: object,
 ): string {
+  const { name } = call
+  const checked = checkedArguments(program, kind, call)
+  const functions = kind === 'query' ? program.queries : program.commands
+  const self = program.hasContext ? context : functions
+  setArguments(checked)
+  const result = functions[name]?.call(self, state as never, ...(checked as never[]))
+  // A timer has no caller, so its result is discarded. The exception is a promise, for which
+  // `resultResponse` must throw, because commands must be synchronous.
+  return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
+}
+
+/** Makes the checks of a call that do not depend on a state, and returns the function's arguments. */
+function checkedArguments(
+  program: Program,
+  kind: 'command' | 'query' | 'timer',
+  call: Invocation,
+): readonly unknown[] {
   const { name, args } = call
   if (kind !== 'timer' && call.isFromHost !== true) refuseInternal(program, name)
   const list = kind === 'query' ? 'queries' : 'commands'
-  const functions = program[list]
-  if (!Object.hasOwn(functions, name)) {
+  if (!Object.hasOwn(program[list], name)) {
     const message = `"${name}" is not among the ${list} of the running program (version ${program.version}); check the name, or finish deploying the release that adds it`
     throw new QuorateError('NOT_SUPPORTED', message)
   }
   if (args.length > ARGUMENTS_MAX)
     throw new QuorateError('LIMIT_EXCEEDED', `a call must have at most ${ARGUMENTS_MAX} arguments`)
-  const self = program.hasContext ? context : functions
   // Copy the arguments with a loop, because `Array.from` is many times slower on an array-like
   // object.
   const given: unknown[] = []
@@ -120,12 +147,18 @@ export function invokeUnguarded(
   // A timer's arguments are not validated. They come from the command that scheduled the timer, not
   // from a caller. That command's schema may already have converted them, so they may no longer
   // have the form that a schema accepts as input.
-  const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
-  setArguments(checked)
-  const result = functions[name]?.call(self, state as never, ...(checked as never[]))
-  // A timer has no caller, so its result is discarded. The exception is a promise, for which
-  // `resultResponse` must throw, because commands must be synchronous.
-  return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
+  return kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
+}
+
+/**
+ * Throws if a query would fail on every state, because of its name or arguments. The schemas run
+ * under the time limit of the application's functions.
+ */
+export function checkQuery(clock: Clock, program: Program, json: string): void {
+  const query = JSON.parse(json) as Invocation
+  const check = (): void => void guardingBuiltIns(() => checkedArguments(program, 'query', query))
+  if (!runWithin(clock, program.limits.functionTimeoutMs, check))
+    throw stoppedError(`the schema of "${query.name}"`, program.limits)
 }
 
 /** The migrations that a state of `version` still needs, in order. */

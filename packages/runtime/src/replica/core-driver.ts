@@ -34,6 +34,7 @@ import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-repli
 import { readBack } from '../lanes/read-back.ts'
 import type { SnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
 import { createSnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
+import type { SnapshotProgress } from '../snapshot/snapshot-progress.ts'
 import { beingRestored, HUNG_MS, SnapshotTaker } from '../snapshot/snapshot-taker.ts'
 import type { GroupSpaceOwner } from '../space/group-space.ts'
 import { GroupSpace } from '../space/group-space.ts'
@@ -126,6 +127,7 @@ export class CoreDriver
   #peerSnapshotsPausedUntil: number | undefined
   /** When the current restore has begun, or has last read a chunk. */
   #chunkAtMs = 0
+  #loading: SnapshotProgress | undefined
   #inputs: Input[] = []
   #driving = false
   #isDormant = false
@@ -192,6 +194,11 @@ export class CoreDriver
 
   get isWriting(): boolean {
     return this.#storage.durableSeq < this.#storage.lastSeq
+  }
+
+  /** A replica that has fetched nothing only loads its own snapshot, which does not count. */
+  get snapshotProgress(): SnapshotProgress | undefined {
+    return this.#fetcher && (this.#fetcher.progress() ?? this.#loading)
   }
 
   /** Whether it has stalled. The restore of a large snapshot may take any time. */
@@ -443,17 +450,23 @@ export class CoreDriver
 
   #install(snapshot: SnapshotMeta): void {
     this.observer?.installed(snapshot)
+    this.#loading = { isLoading: true, bytes: 0, sizeBytes: snapshot.sizeBytes }
     this.space.restoringBytes = this.space.restoreCost(snapshot.sizeBytes)
     this.#apply.install(snapshot, this.#storage.lastSeq, () => {
       this.#chunkAtMs = this.#context.clock.now()
-      return this.#trackRestore(this.log.readSnapshot(snapshot.id))
+      return this.#trackRestore(this.log.readSnapshot(snapshot.id), snapshot.sizeBytes)
     })
   }
 
   /** Notes the time of each chunk, which tells a long restore from one that hangs. */
-  async *#trackRestore(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#trackRestore(
+    chunks: AsyncIterable<Uint8Array>,
+    sizeBytes: number,
+  ): AsyncGenerator<Uint8Array> {
+    let bytes = 0
     for await (const chunk of chunks) {
       this.#chunkAtMs = this.#context.clock.now()
+      this.#loading = { isLoading: true, bytes: (bytes += chunk.length), sizeBytes }
       yield chunk
     }
   }
@@ -534,6 +547,7 @@ export class CoreDriver
   onInstalled({ index }: SnapshotMeta): void {
     this.installedIndex = index
     this.space.restoringBytes = 0
+    this.#loading = undefined
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
     this.#owner.onSnapshot({ index, cause: 'installed' })

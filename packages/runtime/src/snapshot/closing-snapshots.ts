@@ -1,8 +1,10 @@
-// Schedules the snapshots that a host's replicas take when they close, so that the next start replays less (ADR 108).
+// Schedules the snapshots that a host's replicas take when they close, so that the next start replays less.
+// Snapshot thresholds apply to each group, so a host with many shards can have a long replay. Lower thresholds would slow
+// down every write. A host that has crashed still replays its whole log since the last snapshot.
 import type { AbortOptions, Clock } from '@quorate/core'
 import { ignore, within } from '../time/waiting.ts'
 
-/** The part of `closeTimeoutMs` that snapshots may take. The rest is for closing the storage. */
+/** The part of `closeTimeoutMs` that snapshots may take. The rest is for closing the replicas. */
 const TIMEOUT_RATIO = 0.7
 /** One snapshot is encoded while another is synced. If all ran at once, none might finish in time. */
 const LANES = 2

@@ -22,6 +22,7 @@ import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
 import type { LeaderlessContext } from './leaderless.ts'
 import { isLeaderless } from './leaderless.ts'
+import type { SnapshotProgress } from './snapshot-progress.ts'
 import { offeredBytes, receiveStream, STREAM_SERVICE } from './state-stream.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import { ignore } from '../time/waiting.ts'
@@ -225,6 +226,8 @@ export interface SnapshotFetcherContext extends LeaderlessContext {
 
 /** Fetches the snapshots that one replica's core requests. */
 export interface SnapshotFetcher {
+  /** Present while a snapshot is being copied. */
+  progress(): SnapshotProgress | undefined
   /** Replaces the current request. */
   want(fetch: SnapshotFetch): void
   /** Stops; what has been fetched stays for later. */
@@ -246,7 +249,13 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     | undefined
 
   const fitting = limits.frameBytesMax - RESULT_OVERHEAD_BYTES
+  let progress: SnapshotProgress | undefined
+  const begin = (sizeBytes: number, bytes: number): void => {
+    context.reserve(sizeBytes, bytes)
+    progress = { isLoading: false, bytes, sizeBytes }
+  }
   const onWritten = (bytes: number): void => {
+    progress &&= { ...progress, bytes: progress.bytes + bytes }
     context.meters.snapshotBytesFetched.add(bytes)
     context.space.fetchingBytes = Math.max(0, context.space.fetchingBytes - bytes)
   }
@@ -317,7 +326,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         }
       }
     }
-    context.reserve(sizeBytes, 0)
+    begin(sizeBytes, 0)
     const writer = await context.log.snapshotWriter({ index, epoch, membership })
     try {
       return await receiveStream(writer, bytes, read, onWritten)
@@ -344,7 +353,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
     try {
-      context.reserve(meta.sizeBytes, writer.offset)
+      begin(meta.sizeBytes, writer.offset)
       for (let round = 0; round < ROUNDS_MAX && !signal.aborted; round++) {
         const before = writer.offset
         // A request for a checkpoint makes the donor write a full snapshot: one donor is enough.
@@ -406,6 +415,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             return outcome !== false
           } finally {
             context.space.fetchingBytes = 0
+            progress = undefined
           }
         })
       } catch (error) {
@@ -429,6 +439,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   }
 
   return {
+    progress: () => progress,
     want(next) {
       wish = next
       if (running?.id === next.snapshot.id) return

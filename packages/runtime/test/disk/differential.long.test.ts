@@ -1,16 +1,24 @@
-// A shard on disk with a tiny cache gives the same responses, log entries and snapshots as a shard in memory, through
-// crashes, migrations and exchanged snapshots. DIFFERENTIAL_SEEDS sets the number of runs, and SOAK_SEED the first.
+// A shard on disk with a tiny cache gives the same responses, log entries, snapshots and indexes as a shard in memory,
+// through crashes, migrations and exchanged snapshots. DIFFERENTIAL_SEEDS sets the number of runs, and SOAK_SEED the first.
+// With an odd seed, the shard on disk preloads its records.
+import { setImmediate } from 'node:timers/promises'
 import { createRandom, decodeUtf8 } from '@quorate/core'
 import type { Random } from '@quorate/core'
+import { SeekingDatabase } from '@quorate/test-support/storage/seeking-database'
 import { assert, expect, test } from 'vitest'
 import type { Batch } from '../../src/program/batches/batch.ts'
+import { callKeysOf } from '../../src/program/calls/call-keys.ts'
 import type { DiskRecords } from '../../src/program/disk/disk-records.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
 import type { ProgramMachine } from '../../src/program/state/machine.ts'
+import { entryEncoder } from '../../src/program/store/indexes/index-entries.ts'
+import { documentTextForCopy } from '../../src/program/store/records/document-text.ts'
+import { documentForCopy } from '../../src/program/store/records/record-document.ts'
 import { RecordFeed } from '../../src/program/store/records/record-feed.ts'
+import type { KeyScan } from '../../src/program/store/records/record-index.ts'
 import { timerRows } from '../../src/program/store/timers/timer-rows.ts'
-import { TwinShards, linesOf, textsOf } from './twin-shards.ts'
+import { TwinShards, builderOf, linesOf, textsOf } from './twin-shards.ts'
 
 const FIRST = Number(process.env['SOAK_SEED'] ?? 1)
 const SEEDS = Array.from(
@@ -32,6 +40,11 @@ const TEXTS = [
 ]
 /** The longest key, user name and idempotency key, of a character that JSON escapes as six. */
 const LONGEST = '\u0002'.repeat(1_024)
+const INDEXES = {
+  byCount: ['count', 'bag.plain'],
+  byItem: ['list[]', 'count'],
+  byAdded: ['added.x', 'bag.first'],
+}
 
 interface State {
   count: number
@@ -90,8 +103,9 @@ function release(version: number): Program {
     ...programOf({ initial, commands, queries }, 'perKey'),
     version,
     hasContext: true,
-    migrations: { 2: migrate, 3: null },
+    migrations: { ...(version > 1 && { 2: migrate }), ...(version > 2 && { 3: null }) },
     idempotencyWindowMs: 30_000,
+    indexes: INDEXES,
   }
 }
 
@@ -126,6 +140,12 @@ class Run {
     replayed: 0,
     slowSnapshots: 0,
     failed: 0,
+    incompleteIndexes: 0,
+    listedEntries: 0,
+    swept: 0,
+    rowsAhead: 0,
+    exported: 0,
+    overtakenLoads: 0,
   }
   readonly #twins: TwinShards
   readonly #random: Random
@@ -134,6 +154,8 @@ class Run {
   #version = 1
   /** A snapshot on disk that is read while the records change, and the lines that it must have. */
   #slow: { readonly expected: string[]; readonly lines: AsyncIterator<Uint8Array> } | undefined
+  /** A sweep on disk that advances while the records change. */
+  #sweep: KeyScan | undefined
 
   constructor(twins: TwinShards, random: Random) {
     this.#twins = twins
@@ -151,14 +173,154 @@ class Run {
       twins.nowMs += this.#random.below(60)
       await this.#step()
       if (step % 40 === 0) await this.#readSlowly()
+      if (step % 50 === 0) await this.#buildDuringCall()
+      if (step % 20 === 0) await this.#sweepDuringCall()
+      if (step % 100 === 10) await this.#exportAndImport()
+      if (step % 97 === 0) await this.#writeDuringLoad()
+      if (step % 125 === 0) await this.#compareIndexes()
       if (step % CRASH_EVERY !== 0) continue
-      this.#slow = undefined
+      this.#slow = this.#sweep = undefined
       this.seen.replayed += await twins.crash()
       await this.#compareAll()
       if (step % EXCHANGE_EVERY !== 0) continue
       await twins.exchange(release(++this.#version))
       await twins.append({ ...twins.memory.declaration, type: 'raise' })
       await this.#compareAll()
+    }
+    await twins.build()
+    await this.#compareIndexes()
+    await this.#reshard()
+  }
+
+  /** Copies the shard on disk into two new shards while commands change it, as a reshard does. */
+  async #reshard(): Promise<void> {
+    const { disk, memory } = this.#twins
+    const added = await TwinShards.of(disk.program, 1, {
+      shard: 0,
+      shardOf: () => 0,
+      isAdded: true,
+    })
+    const feed = new RecordFeed(disk, () => 0)
+    let [piece, rest] = [0, '']
+    await added.append({ type: 'receive', token: 'a' })
+    do {
+      await Promise.all([feed.loading, feed.isScanning && piece % 4 === 0 && this.#step()])
+      const lines = (rest + feed.read(20_000)).split('\n')
+      rest = lines.pop()!
+      const areNew = feed.isScanning || undefined
+      const text = lines.map((line) => `${line.slice('0 '.length)}\n`).join('')
+      await added.append({ type: 'install', token: 'a', piece: ++piece, areNew }, text)
+      if (piece === 50) await added.crash()
+    } while (feed.isScanning || feed.backlog > 0)
+    feed.close()
+    const declared = { version: this.#version, initial: disk.program.initial }
+    await added.append({ type: 'own', copy: { token: 'a', pieces: piece }, declared })
+    assert.deepEqual(await feedOf(added.disk), await feedOf(memory))
+    await added.build()
+    const copy = new Run(added, this.#random)
+    copy.#version = this.#version
+    await copy.#compareAll()
+    await copy.#compareIndexes()
+    assert.isAbove(copy.seen.listedEntries, 0)
+  }
+
+  /** Reads one page of a sweep while a command runs, and migrates the previous page in one batch. */
+  async #sweepDuringCall(): Promise<void> {
+    const twins = this.#twins
+    const { records, program } = twins.disk
+    const sweep = (this.#sweep ??= records.keysToSweep(this.#version, program))
+    const keys: string[] = []
+    let next = sweep.next()
+    for (; typeof next.value === 'string'; next = sweep.next()) keys.push(next.value)
+    if (next.done === true) this.#sweep = undefined
+    await Promise.all([next.value, this.#call('count')])
+    const { ahead } = (records as DiskRecords).members
+    this.seen.rowsAhead += keys.filter((key) => ahead.get(key) !== undefined).length
+    await twins.batch((batch) => keys.map((key) => batch.run({ type: 'migrate', key })))
+    this.seen.swept += keys.length
+  }
+
+  /** Lists keys, lets commands overtake the listing, and copies the records to other keys in one batch. */
+  async #exportAndImport(): Promise<void> {
+    const twins = this.#twins
+    const keys: string[] = []
+    for (const key of twins.disk.records.sortedKeys(this.#key(), 8)!) {
+      if (typeof key !== 'string') await key
+      else if (keys.push(key) === 8) break
+    }
+    const [key = ''] = keys
+    for (const state of [null, { count: 2, bag: {}, list: [] }])
+      await this.#request({ type: 'write', overwrite: true, documents: [{ key, state }] })
+    const documents = keys.flatMap((each) => {
+      const record = twins.memory.records.get(each)
+      const text = twins.equal(({ records }) => documentTextForCopy(each, records))
+      assert.strictEqual(text, record?.state && JSON.stringify(documentForCopy(each, record)))
+      return text === undefined ? [] : [{ ...JSON.parse(text), key: this.#key() } as object]
+    })
+    await this.#request({ type: 'write', overwrite: true, documents })
+    this.seen.exported += documents.length
+  }
+
+  /** Changes, deletes and commits records while an iterator reads them. Later steps evict and read those records. */
+  async #writeDuringLoad(): Promise<void> {
+    const twins = this.#twins
+    const { database, disk } = twins
+    if (!(database instanceof SeekingDatabase)) return
+    await twins.flush()
+    const keys = Array.from({ length: 8 }, () => this.#key())
+    database.onSeek = () => setImmediate()
+    const loading = disk.records.preload(keys)
+    await setImmediate()
+    // Changes of cached records are applied without waiting for the iterator.
+    for (const key of keys) disk.records.get(key)
+    for (const [at, key] of keys.slice(0, 4).entries()) {
+      const state = at === 0 ? null : { count: at + 1, bag: {}, list: [] }
+      const documents = [{ key, version: this.#version, state }]
+      await this.#request({ type: 'write', overwrite: true, documents })
+    }
+    await Promise.all([twins.flush(), loading])
+    database.onSeek = () => undefined
+    assert.isAtMost(database.overlappedWritesMax, 1)
+    this.seen.overtakenLoads += database.overlappedWritesMax
+    for (const key of keys) twins.equal(({ records }) => records.peek(key)[0])
+  }
+
+  /** Steps are rare, so that a build lasts through many commands and a crash. */
+  async #buildDuringCall(): Promise<void> {
+    const { disk, memory } = this.#twins
+    await Promise.all([builderOf(disk).step(), builderOf(memory).step(), this.#call('count')])
+  }
+
+  /** An index that answers has the entries of what queries see, or of the stored state if the migration fails. */
+  async #compareIndexes(): Promise<void> {
+    const { disk, memory } = this.#twins
+    const states = [...memory.records.keys()]
+      .filter((key) => memory.records.has(key))
+      .map((key) => {
+        const response = memory.answer({ name: 'all', args: [], key })
+        const { value } = JSON.parse(response) as { value?: [Record<string, unknown>] }
+        const state = value?.[0] ?? { ...memory.program.initial, ...memory.records.get(key)?.state }
+        return [key, state] as const
+      })
+    for (const fields of Object.values(INDEXES)) {
+      const encode = entryEncoder(fields)
+      const all = states.flatMap(([key, state]) => encode(key, state)).sort()
+      const [start = '', end = ''] = [this.#pick(all), this.#pick(all)].sort()
+      const [reverse, limit] = [this.#random.below(2) === 0, 1 + this.#random.below(30)]
+      const part = all.filter((entry) => start <= entry && entry < end)
+      const expected = (reverse ? part.reverse() : part).slice(0, limit)
+      for (const { indexes } of [memory.records, disk.records]) {
+        const page = await indexes.list({ fields, start, end, reverse, limit })
+        if (page === 'building') {
+          this.seen.incompleteIndexes++
+          continue
+        }
+        assert.deepEqual(page.keys, expected)
+        const whole = await indexes.list({ fields, start: '', end: '\xff', reverse, limit: 1e6 })
+        assert.deepEqual(whole, { keys: reverse ? all.toReversed() : all, next: undefined })
+        assert.strictEqual(indexes.sizeOf(fields)[0], all.length)
+        this.seen.listedEntries += all.length
+      }
     }
   }
 
@@ -224,8 +386,10 @@ class Run {
   }
 
   /** The growth of an operator's write is an estimate of the heap, in which replicas may differ. */
-  #request(request: object): Promise<string> {
+  async #request(request: object): Promise<string> {
     const text = JSON.stringify(request)
+    const loading = this.#twins.disk.records.preload(callKeysOf([text]))
+    if (loading !== undefined) await loading
     return this.#twins.batch((batch) =>
       batch.run(JSON.parse(text) as Request).replace(/,"growth":-?\d+}$/, '}'),
     )
@@ -304,6 +468,10 @@ class Run {
       records.countBehind(this.#version),
       timers.failures.summary.all.length,
     ])
+    assert.deepEqual(
+      sorted(await drained(disk.records.keysToSweep(this.#version, disk.program))),
+      sorted(await drained(memory.records.keysToSweep(this.#version, memory.program))),
+    )
     await this.#compareFailed()
     assert.isBelow(Object.keys(disk.state).length, memory.records.size / 2)
   }
@@ -346,7 +514,10 @@ class Run {
 }
 
 test.each(SEEDS)('a shard on disk equals a shard in memory (SOAK_SEED=%i)', async (seed) => {
-  const run = new Run(await TwinShards.of(release(1), seed), createRandom(seed).fork('steps'))
+  const database = seed % 2 === 1 ? new SeekingDatabase() : undefined
+  const twins = await TwinShards.of(release(1), seed, undefined, database)
+  const run = new Run(twins, createRandom(seed).fork('steps'))
   await run.run()
-  expect(Object.entries(run.seen).filter(([, count]) => count === 0)).toEqual([])
+  const unseen = Object.entries(run.seen).flatMap(([name, count]) => (count === 0 ? [name] : []))
+  expect(unseen).toEqual(database === undefined ? ['overtakenLoads'] : [])
 })

@@ -129,7 +129,7 @@ test.each(['timers', 'records'])(
     const sizes: number[] = []
     for (const item of what === 'timers'
       ? timerRows(disk, undefined)
-      : disk.records.keysToSweep(2)) {
+      : disk.records.keysToSweep(2, disk.program)) {
       if (item instanceof Promise) await item
       else sizes.push(cached(twins))
     }

@@ -1,11 +1,12 @@
 // What a shard of records on disk does with damage, deleted records and replaced tables.
 import { encodeUtf8 } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
+import { CHECKSUM_BYTES } from '../../src/disk/checked-database.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
 import { FAILURES_ID, newFailureLog } from '../../src/program/store/timers/stored-timers.ts'
 import { timerRows } from '../../src/program/store/timers/timer-rows.ts'
-import { TwinShards } from './twin-shards.ts'
+import { TwinShards, linesOf, textsOf } from './twin-shards.ts'
 
 const program: Program = programOf(
   {
@@ -67,6 +68,65 @@ test.each(['flipped', 'missing'])(
     await expect(write(twins, () => 'later')).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
   },
 )
+
+test.each([
+  ['its row', /^s1\/0\/\w+\/r/, 'is missing'],
+  ['the mirror of its row', /^s1\/0\/\w+\/R/, 'does not match its mirror'],
+])('a snapshot fails if any record lacks %s', async (_, pattern, message) => {
+  for (const at of [0, 7, KEYS.length - 1]) {
+    const { database, disk } = await restarted()
+    const names = database.under('s1/0/').filter((name) => pattern.test(name))
+    expect(names).toHaveLength(KEYS.length)
+    database.values.delete(names[at]!)
+    await expect(linesOf(disk.snapshot())).rejects.toThrow(message)
+  }
+})
+
+test.each([
+  ['ordinary text', 'text'],
+  ['characters of several bytes', 'é€😀\ud800"\\\n'],
+  ['a string that ends like an item', '}],[1,'],
+  ['arrays that look like items', [[1, 'key-0', {}], [1, 'key-8', {}], []]],
+  ['a value that takes several lines', Array.from({ length: 9_000 }, (_, at) => [1, `${at}`])],
+])('a snapshot with %s fills the tables with the rows that commands write', async (_, other) => {
+  const twins = await TwinShards.of(program, 1)
+  const text = 'x'.repeat(4_000)
+  await write(
+    twins,
+    () => text,
+    (key) => (key.endsWith('7') ? { state: { text, other }, timers: { id: TIMER } } : undefined),
+  )
+  const stored = async (): Promise<unknown> => {
+    await twins.flush()
+    const { database, disk } = twins
+    const rows = database.under('s1/0/').filter((name) => name.includes('/rsn'))
+    expect(rows).toHaveLength(KEYS.length)
+    const values = rows.map((name) => database.values.get(name)!.subarray(CHECKSUM_BYTES))
+    return [textsOf(values), disk.tree.footprint, disk.timers.total]
+  }
+  const written = await stored()
+  const lines = await linesOf(twins.memory.snapshot())
+  expect(lines.length).toBeGreaterThan(2)
+  await twins.disk.restore(lines)
+  expect(await stored()).toEqual(written)
+  expect(textsOf(await linesOf(twins.disk.snapshot()))).toEqual(textsOf(lines))
+})
+
+test('a snapshot reads on after rows that exactly fill a page of 4 MiB', async () => {
+  const twins = await restarted()
+  const writeFirst = async (length: number): Promise<number> => {
+    await write(twins, (key) => (key === 'key-0' ? 'x'.repeat(length) : key))
+    await twins.flush()
+    const [name, row] = [...twins.database.values].find(([, value]) => value.length > length)!
+    return name.length + row.length
+  }
+  const overhead = (await writeFirst(4_000_000)) - 4_000_000
+  expect(await writeFirst(4_194_304 - overhead)).toBe(4_194_304)
+  await twins.crash()
+  const chunks: Uint8Array[] = []
+  for await (const chunk of twins.disk.snapshot()) chunks.push(chunk)
+  expect(Buffer.concat(chunks).includes('key-39')).toBe(true)
+})
 
 test('deleting most of the records compacts the shard', async () => {
   const twins = await restarted()

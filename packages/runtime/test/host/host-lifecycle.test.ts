@@ -333,12 +333,12 @@ describe('a close', () => {
     expect(closed.state).toBe('TIMEOUT')
   })
 
-  it('has one deadline for all parts, and a last tenth of a second for each', async () => {
+  it('gives the storage the whole timeout after a replica has used it up', async () => {
     const a = await world().member('a')
     a.replica.log.close = never
     a.storage.close = never
     const closed = watch(a.host.close())
-    await a.clock.advance(5_099)
+    await a.clock.advance(9_999)
     expect(closed.state).toBe('pending')
     await a.clock.advance(1)
     expect(closed.state).toBe('AggregateError')

@@ -9,11 +9,17 @@ import { fsStorage, repairStore, verifyStore } from '@quorate/storage-fs'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { recoverStore, recoveryReport } from 'quorate'
 import { PATIENCE, caughtUp, replicatedOn, scenario } from './assemblies.ts'
-import type { Member } from './assemblies.ts'
+import type { Deployment, Member } from './assemblies.ts'
 
 const KEY = 'the-damaged-key'
 /** The size of a segment's header, which log positions do not count. */
 const HEADER_BYTES = 4_096
+
+/** The scenarios close hosts often, and a close must not fail because other tests keep the disk busy. */
+function bootstrap(deployment: Deployment): Promise<readonly [Member, Member, Member]> {
+  deployment.settings = { closeTimeoutMs: PATIENCE.timeoutMs }
+  return deployment.bootstrap('a', 'b', 'c')
+}
 
 function directoryOf({ plan }: Member): string {
   return join(plan.data, plan.id)
@@ -34,7 +40,7 @@ function logged(member: Member, text: string): Promise<unknown> {
 }
 
 scenario('restarted hosts refuse a disk that was replaced', {}, async (deployment, expect) => {
-  const [a, first, c] = await deployment.bootstrap('a', 'b', 'c')
+  const [a, first, c] = await bootstrap(deployment)
   const { data } = first.plan
   await first.close()
   await rename(data, `${data}.old`)
@@ -55,7 +61,7 @@ scenario('restarted hosts refuse a disk that was replaced', {}, async (deploymen
 })
 
 scenario('a host fetches a damaged entry from its peers', {}, async (deployment, expect) => {
-  const [a, b, c] = await deployment.bootstrap('a', 'b', 'c')
+  const [a, b, c] = await bootstrap(deployment)
   await a.set(KEY, PATIENCE)
   const offset = await offsetOfKey(b)
   await b.close()
@@ -69,7 +75,7 @@ scenario('a host fetches a damaged entry from its peers', {}, async (deployment,
       code: 'STORAGE_CORRUPT',
       message: expect.stringContaining("onDamage: 'repair'"),
     })
-    deployment.settings = { onDamage: 'repair' }
+    deployment.settings = { ...deployment.settings, onDamage: 'repair' }
   }
   const repaired = await deployment.start('b')
   await logged(repaired, 'entries that were damaged have been replaced')
@@ -82,7 +88,7 @@ scenario('a host fetches a damaged entry from its peers', {}, async (deployment,
 })
 
 scenario('a truncated log has no vote until it is readmitted', {}, async (deployment, expect) => {
-  const [a, b, c] = await deployment.bootstrap('a', 'b', 'c')
+  const [a, b, c] = await bootstrap(deployment)
   await c.close()
   await a.set(KEY, PATIENCE)
   await Promise.all([a.close(), b.close()])
@@ -128,7 +134,7 @@ scenario(
   'a store whose logs were all truncated is recovered without a lost host',
   { replicate: 'a group is recovered with offlineGroups, in rolled-back-replica.long.test.ts' },
   async (deployment, expect) => {
-    const members = await deployment.bootstrap('a', 'b', 'c')
+    const members = await bootstrap(deployment)
     const startAll = (): Promise<Member[]> =>
       Promise.all(members.map(({ id }) => deployment.start(id)))
     await members[0].set(KEY, PATIENCE)

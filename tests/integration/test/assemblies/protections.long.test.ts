@@ -118,7 +118,8 @@ scenario(
       .toSorted(
         (one, other) => Number(shards[1]?.includes(one.id)) - Number(shards[1]?.includes(other.id)),
       )
-    expect(isReady(survivor as Member)).toBe(true)
+    // Its only custom shard may be changing leaders.
+    await eventually(() => isReady(survivor as Member), Boolean, 50)
     await Promise.all(failing.map((member) => member.close()))
     await eventually(() => failing.every(({ id }) => !survivor?.host.reachable(id)), Boolean, 50)
     expect(isReady(survivor as Member)).toBe(false)

@@ -44,6 +44,8 @@ export interface Settings {
   readonly shutdownDelayMs?: number
   /** `serve` has no such flag. */
   readonly drainTimeoutMs?: number
+  /** `serve` has no such flag. */
+  readonly closeTimeoutMs?: number | undefined
   /** With `hasProbes`. `serve` always does. */
   readonly logUnhandledRejections?: boolean
   /** Ends the waiting of `close`. */
@@ -131,7 +133,7 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
   },
 
   async openStore({ id, data, clientPort, peers, join: member, logger, settings, bootstrap }) {
-    const { suspectAfterMs, replaceAfterMs } = settings
+    const { suspectAfterMs, replaceAfterMs, drainTimeoutMs, closeTimeoutMs } = settings
     const store = await openStore({
       id,
       data,
@@ -144,7 +146,7 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
       http: settings.hasProbes,
       shutdownDelayMs: settings.shutdownDelayMs,
       logUnhandledRejections: settings.logUnhandledRejections,
-      host: { logger, metrics: prometheusMetrics(), drainTimeoutMs: settings.drainTimeoutMs },
+      host: { logger, metrics: prometheusMetrics(), drainTimeoutMs, closeTimeoutMs },
       kv: { bootstrap, managed: { suspectAfterMs, replaceAfterMs } },
     })
     return ofStore(store, settings)
@@ -249,6 +251,7 @@ async function onHost(
     transport,
     storage,
     bootstrap,
+    closeTimeoutMs: settings.closeTimeoutMs,
     metrics: prometheusMetrics(),
   })
   try {

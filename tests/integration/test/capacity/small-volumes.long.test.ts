@@ -1,4 +1,5 @@
 // Three processes with default settings, each on a small volume of its own.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isQuorateError } from '@quorate/core'
 import { connectLog } from '@quorate/log'
@@ -124,6 +125,10 @@ test('a host fills its small volume only for a quorum, and catches up without a 
   await eventuallyPasses(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), 250)
   await kv.delete('more', CALL)
   expect(cluster.log('c')).not.toContain('the volume of the database is full')
+  // Once the log has released its ballast, the backlog may just fit. Leave less than one batch of the database, 8 MiB.
+  // The log's segments are preallocated, so the database is the first to fail.
+  await eventually(() => !existsSync(join(volume, 'c', 'ballast')))
+  resizeVolume(volume, Math.ceil(usedMebibytes(volume)) + 4)
   await cluster.stop('b')
   await eventually(
     () => cluster.log('c').includes('the volume of the database is full'),

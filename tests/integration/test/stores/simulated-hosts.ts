@@ -3,7 +3,7 @@ import type { Cluster } from '@quorate/cluster'
 import type { ConsensusFactory } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { simCluster } from '@quorate/sim'
-import type { SimCluster } from '@quorate/sim'
+import type { HostStart, SimCluster } from '@quorate/sim'
 import type { Answer } from './answer-parent.ts'
 import type { Driver } from './deployment.ts'
 
@@ -18,7 +18,7 @@ interface Options {
   readonly seed: number
   readonly consensus: ConsensusFactory
   readonly hosts: readonly string[]
-  readonly open: (host: Host, version: number) => Promise<Opened>
+  readonly open: (host: Host, version: number, start: HostStart) => Promise<Opened>
   readonly onKill?: (id: string) => void
 }
 
@@ -40,8 +40,8 @@ export async function simulatedHosts(options: Options): Promise<SimulatedHosts> 
     // Small entries split migrations into many pages.
     limits: seed % 2 === 0 ? { commandBytesMax: 2_048 } : {},
     promises: consensus.name === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : {},
-    async program(host) {
-      running.set(host.id, { ...(await open(host, versions.get(host.id)!)), rejects: [] })
+    async program(host, start) {
+      running.set(host.id, { ...(await open(host, versions.get(host.id)!, start)), rejects: [] })
     },
   })
   const driver: Driver = {

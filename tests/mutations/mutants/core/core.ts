@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
       `${test}/deliver.test.ts`,
       {
         file: `${raft}/edges/edges.test.ts`,
-        name: 'entries read to be applied are not applied after a snapshot has replaced them',
+        name: 'a follower does not apply entries from a log read if it has',
       },
       `${paxos}/transcripts.test.ts`,
     ],
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
       `${test}/deliver.test.ts`,
       {
         file: `${raft}/edges/edges.test.ts`,
-        name: 'one change of membership runs at a time, from appended to committed',
+        name: 'a leader rejects a membership change until the previous one',
       },
       `${paxos}/edges/edges.test.ts`,
     ],
@@ -108,7 +108,7 @@ export const mutants: readonly Mutant[] = [
       `${test}/proposals.test.ts`,
       {
         file: `${raft}/scenarios/scenarios.test.ts`,
-        name: 'proposals beyond what may wait are refused, and what has no bytes is let in',
+        name: 'a leader rejects proposals beyond its limits, but exempts',
       },
     ],
   },
@@ -127,8 +127,11 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (oldest === undefined) return',
     breaks: 'What a step costs does not grow with the reads that wait at a leader.',
     killedBy: [
-      { file: `${raft}/edges/edges.test.ts`, name: 'what a step costs' },
-      { file: `${paxos}/edges/edges.test.ts`, name: 'what a step of a leader costs' },
+      {
+        file: `${raft}/edges/edges.test.ts`,
+        name: 'the work per step does not grow with the number of pending',
+      },
+      { file: `${paxos}/edges/edges.test.ts`, name: 'the work of a leader per step' },
     ],
   },
   {
@@ -137,7 +140,12 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.now < forwardedWakeAt(r)) return',
     replace: 'if (r.reads.forwarded.size === 0) return',
     breaks: 'What a step costs does not grow with the reads that wait for an answer of the leader.',
-    killedBy: [{ file: `${raft}/edges/edges.test.ts`, name: 'what a step costs' }],
+    killedBy: [
+      {
+        file: `${raft}/edges/edges.test.ts`,
+        name: 'the work per step does not grow with the number of pending',
+      },
+    ],
   },
   {
     id: 'core-lease-renewed-for-less',

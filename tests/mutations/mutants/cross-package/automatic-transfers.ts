@@ -3,7 +3,10 @@ import type { Mutant } from '../../src/mutant.ts'
 
 const file = 'packages/core/src/algorithm/transfer.ts'
 const pauses = [
-  { file: 'packages/raft/test/membership/changes.test.ts', name: 'pauses after each failure' },
+  {
+    file: 'packages/raft/test/membership/changes.test.ts',
+    name: 'by itself is retried with a growing delay',
+  },
 ]
 const killer = (name: string) => [
   { file: 'packages/raft/test/election/connectivity.test.ts', name },
@@ -66,7 +69,7 @@ export const mutants: readonly Mutant[] = [
     find: 'tookOverAt + PAUSE_TIMEOUTS_MAX',
     replace: 'tookOverAt + 1_000 * PAUSE_TIMEOUTS_MAX',
     breaks: 'Leadership moves to a voter whose links have recovered.',
-    killedBy: killer('after 160 election timeouts'),
+    killedBy: killer('a leader that took over to reach a cut-off member waits 160'),
   },
   {
     id: 'automatic-transfers-one-way-cut-for-ever',
@@ -82,7 +85,7 @@ export const mutants: readonly Mutant[] = [
     find: 'transfer.improve(r, undefined,',
     replace: 'transfer.improve(r, r.tookOverAt,',
     breaks: 'A leader that took over and reaches too few zones does not pause.',
-    killedBy: killer('does not stay'),
+    killedBy: killer('a leader that took over to reach a cut-off member hands over'),
   },
   {
     id: 'automatic-transfers-fixed-order',
@@ -90,7 +93,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.random.below(count)',
     replace: '0',
     breaks: 'Leadership does not alternate for ever between voters that reach too few zones.',
-    killedBy: killer('one that reaches all'),
+    killedBy: killer('leadership moves past two voters that reach too few zones'),
   },
   {
     id: 'automatic-transfers-await-stuck-change',
@@ -98,7 +101,7 @@ export const mutants: readonly Mutant[] = [
     find: "r.change?.stage === 'learn'",
     replace: 'r.change !== undefined',
     breaks: 'A change of members that cannot be committed does not keep its leader in office.',
-    killedBy: killer('during a change of members'),
+    killedBy: killer('a leader that reaches too few zones transfers leadership'),
   },
   {
     id: 'automatic-transfers-raft-pause-after-request',
@@ -132,6 +135,8 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.priority || 0.5',
     replace: 'r.options.priority',
     breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
-    killedBy: [{ file: 'packages/raft/test/membership/changes.test.ts', name: 'from priority 0' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/changes.test.ts', name: 'because it has priority 0' },
+    ],
   },
 ]

@@ -11,7 +11,12 @@ export const mutants: readonly Mutant[] = [
     find: 'copy.position < position',
     replace: 'true',
     breaks: 'A salvage brings back no hard state that a cut has removed.',
-    killedBy: [{ file: 'packages/storage-fs/test/repair/cut.test.ts', name: 'from before a cut' }],
+    killedBy: [
+      {
+        file: 'packages/storage-fs/test/repair/cut.test.ts',
+        name: 'truncation restores the last hard state',
+      },
+    ],
   },
   {
     id: 'cuts-term-before-snapshot',
@@ -35,7 +40,7 @@ export const mutants: readonly Mutant[] = [
     find: '?? 0, log.lastEpoch)',
     replace: '?? 0)',
     breaks: 'A Raft replica starts in no earlier term than that of its last entry.',
-    killedBy: [{ file: older, name: 'newer than its hard state' }],
+    killedBy: [{ file: older, name: 'entries are newer than its hard state' }],
   },
   {
     id: 'cuts-promise-before-entries',
@@ -68,7 +73,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'configs.at(known)',
     breaks: 'The log, not an older hard state, shows whether a Paxos voter is the only one.',
     killedBy: [
-      { file: 'packages/paxos/test/formats/earlier-hard-state.test.ts', name: 'was the only one' },
+      {
+        file: 'packages/paxos/test/formats/earlier-hard-state.test.ts',
+        name: 'the first voter throws instead',
+      },
     ],
   },
   {
@@ -95,7 +103,7 @@ export const mutants: readonly Mutant[] = [
     find: 'term: term + 1, vote',
     replace: 'term, vote',
     breaks: 'A replica whose vote is lost does not take itself for the last leader.',
-    killedBy: [{ file: older, name: 'one of two voters' }],
+    killedBy: [{ file: older, name: 'in a group of two where the other voter has lost its disk' }],
   },
   {
     id: 'cuts-led-last-not-restored',

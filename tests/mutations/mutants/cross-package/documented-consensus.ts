@@ -14,7 +14,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/idle-leader.test.ts',
-        name: 'a round that a quorum has answered confirms those before it, and renews the lease',
+        name: 'a heartbeat round that a quorum has answered confirms all',
       },
     ],
   },
@@ -28,7 +28,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/idle-leader.test.ts',
-        name: 'a lease that was renounced is not renewed, nor after it is surrendered as well',
+        name: 'a lease is never renewed after renounceLease, even',
       },
     ],
   },
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/replication/reads.test.ts',
-        name: 'at a follower each request is repeated three heartbeat intervals after it was sent',
+        name: 'each read request is retried three',
       },
     ],
   },
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/config-history.test.ts',
-        name: 'the memberships of a log are those that were appended and not cut off, compacted away or replaced',
+        name: 'match a model under random appends, truncations, compactions',
       },
     ],
   },
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/election/timeouts.test.ts',
-        name: 'a voter refuses for a timeout after a restart',
+        name: 'refuses to vote for one election timeout after a restart',
       },
     ],
   },
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/replication/reads.test.ts',
-        name: 'at a leader there is no lease without checkQuorum, and no proof of freshness',
+        name: 'without checkQuorum, a lease read needs',
       },
     ],
   },
@@ -109,7 +109,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/membership/quorums.test.ts',
-        name: 'against every subset an index is committable exactly where a committing set of both halves holds it',
+        name: 'an index is committable exactly if a commit',
       },
     ],
   },
@@ -123,7 +123,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/membership/changes.test.ts',
-        name: 'a change of members that removes a voter under commitSlack is done when its last entry commits',
+        name: 'a membership change that removes a voter under commitSlack',
       },
     ],
   },
@@ -136,7 +136,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/scenarios/scenarios.test.ts',
-        name: 'new voters that never come are given up, and stay learners',
+        name: 'a membership change times out if the new voter never responds',
       },
     ],
   },
@@ -149,7 +149,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/formats/formats.test.ts',
-        name: 'after a lost majority the best survivor has a later last term, not a longer log',
+        name: 'recovery after quorum loss, bestSurvivor prefers a later last',
       },
     ],
   },
@@ -163,7 +163,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/replication/reads.test.ts',
-        name: 'at a follower staleness counts from the answer that was echoed, up to the commit index of the leader',
+        name: 'a read with maxStalenessMs measures staleness',
       },
     ],
   },
@@ -176,7 +176,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/membership/changes.test.ts',
-        name: 'a change of members that demotes the leader ends with a successor that knows of the commit',
+        name: 'that demotes the leader completes, announces',
       },
     ],
   },
@@ -216,7 +216,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/options.test.ts',
-        name: 'every set that promises meets every one that accepts or confirms, and every one that accepts is seen by a read',
+        name: 'valid prepare quorums intersect all accept',
       },
     ],
   },
@@ -229,7 +229,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/options.test.ts',
-        name: 'with 2 and 1: INVALID_OPTIONS',
+        name: 'quorums of 2 and 1 throws',
       },
     ],
   },
@@ -257,7 +257,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/election/election.test.ts',
-        name: 'a proposer counts its log for a decision only once that is durable under its own ballot',
+        name: 'counts its own log towards a decision',
       },
     ],
   },
@@ -271,7 +271,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/scenarios/scenarios.test.ts',
-        name: 'a request to take over that comes late does not set the lease of a later ballot aside',
+        name: 'does not override the lease of a later ballot',
       },
     ],
   },
@@ -285,7 +285,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/synod.test.ts',
-        name: 'with four acceptors an acceptance is a promise too, a request may be repeated, and answers are ignored',
+        name: 'an acceptor treats an acceptance as a promise, answers',
       },
     ],
   },
@@ -298,7 +298,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/election/election.test.ts',
-        name: 'the election timer runs five times in a row at priority 0, anew after each leader',
+        name: 'waits five election timeouts at priority',
       },
     ],
   },
@@ -311,7 +311,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/replication/reads.test.ts',
-        name: 'a leader echoes the latest stamp of each follower, only while it has a lease',
+        name: 'a leader echoes the latest timestamp',
       },
     ],
   },
@@ -325,7 +325,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/replication/catching-up.test.ts',
-        name: 'a donor that leads has a snapshot taken for a state transfer, after another entry if need be',
+        name: 'as the leader takes a snapshot',
       },
     ],
   },

@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/log/running.test.ts',
-        name: 'the second copy of votes has the newest first, also after a restart, and none of a dropped group',
+        name: 'has the newest vote first, also',
       },
     ],
   },
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/log/conformance.test.ts',
-        name: 'fsStorage over a file system in memory, in /data data of another algorithm, or of a newer format, is refused',
+        name: 'fsStorage on a simulated file system: data of another algorithm, or of a newer format, is refused',
       },
     ],
   },

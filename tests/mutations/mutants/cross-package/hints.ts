@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A hint is acknowledged after one sync.',
     killedBy: [
       { file: HINTS, name: 'after one sync' },
-      { file: HINTS, name: 'looks unfinished' },
+      { file: HINTS, name: 'at the end of the log' },
       { file: HINTS, name: 'prevents the start' },
       { file: LIGHT, name: 'one sync' },
     ],
@@ -34,7 +34,7 @@ export const mutants: readonly Mutant[] = [
     find: 'durable,\n      hardStates:',
     replace: 'durable: durable + 8,\n      hardStates:',
     breaks: 'The copy of a hint does not call more of the log durable than is.',
-    killedBy: [{ file: HINTS, name: 'wherever the power fails' }],
+    killedBy: [{ file: HINTS, name: 'never loses the hint, at whichever' }],
   },
   {
     id: 'hints-vote-beside-hint',
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     find: 'writes.some(needsCopy)',
     replace: 'writes.slice(0, 1).some(needsCopy)',
     breaks: 'A vote waits for its copy, also in one sync with a hint.',
-    killedBy: [{ file: HINTS, name: 'skip its copy' }],
+    killedBy: [{ file: HINTS, name: 'does not let a vote in the same' }],
   },
   {
     id: 'hints-copy-only-when-idle',
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#meta.note(group, position, bytes)\n',
     replace: '    if (this.#meta.starts < 0) this.#meta.note(group, position, bytes)\n',
     breaks: 'A damaged hint is replaced by its copy.',
-    killedBy: [{ file: HINTS, name: 'replaced by its copy' }],
+    killedBy: [{ file: HINTS, name: 'is restored from its copy in the meta' }],
   },
   {
     id: 'hints-copy-repeated',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
     find: '  #writeMeta(): void {\n    this.#cancelCopy()\n',
     replace: '  #writeMeta(): void {\n',
     breaks: 'A vote costs no third sync.',
-    killedBy: [{ file: HINTS, name: 'not repeated' }],
+    killedBy: [{ file: HINTS, name: 'is skipped if a later vote' }],
   },
   {
     id: 'hints-two-slots-at-once',
@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#isWritingMeta || this.#journal.isPaused()) this.#copySoon()',
     replace: 'if (this.#journal.isPaused()) this.#copySoon()',
     breaks: 'The two slots are never written at the same time.',
-    killedBy: [{ file: HINTS, name: 'being written' }],
+    killedBy: [{ file: HINTS, name: 'is written only after a pending' }],
   },
   {
     id: 'hints-timer-after-close',
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const unanswered = this.acknowledger.stop()',
     replace: 'const unanswered = []',
     breaks: 'A closed storage has no timer.',
-    killedBy: [{ file: HINTS, name: 'made by a close' }],
+    killedBy: [{ file: HINTS, name: 'is written when the storage closes, and no' }],
   },
   {
     id: 'hints-copy-after-failure',
@@ -98,7 +98,12 @@ export const mutants: readonly Mutant[] = [
     find: 'if (mustSaveHardState(r)) return',
     replace: 'if (mustSaveHardState(r) && !isHintDue(r)) return',
     breaks: 'A new term is no hint, even if the commit index is due.',
-    killedBy: [{ file: 'packages/raft/test/replication/flow.test.ts', name: 'as a hint' }],
+    killedBy: [
+      {
+        file: 'packages/raft/test/replication/flow.test.ts',
+        name: 'isHint',
+      },
+    ],
   },
   {
     id: 'hints-paxos-ballot',

@@ -14,7 +14,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/membership/quorums.test.ts',
-        name: 'is committable exactly where a committing set of both halves holds it',
+        name: 'an index is committable exactly if a commit',
       },
     ],
   },
@@ -28,7 +28,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/election/quorum-loss.test.ts',
-        name: 'of equal logs the first by id survives, and a damaged one never',
+        name: 'bestSurvivor picks the lowest ID among',
       },
     ],
   },
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/recovery/refills.test.ts',
-        name: 'no read is answered from a state that is to be replaced',
+        name: 'a follower serves no read from its old state during a state',
       },
     ],
   },
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/scenarios/scenarios.test.ts',
-        name: 'new voters that never come are given up, and stay learners',
+        name: 'a membership change times out if the new voter never responds',
       },
     ],
   },
@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/membership/intersection.test.ts',
-        name: 'a read without the leader meets every accept quorum of 1',
+        name: 'an accept quorum of size 1',
       },
     ],
   },
@@ -158,7 +158,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/membership/intersection.test.ts',
-        name: 'that has lost accepted entries counts for no read, here or elsewhere',
+        name: 'a replica that has lost accepted',
       },
     ],
   },
@@ -172,7 +172,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/edges/edges.test.ts',
-        name: 'several reads that wait when the members change are answered once each',
+        name: 'several pending reads are answered once each',
       },
     ],
   },
@@ -185,7 +185,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/membership/intersection.test.ts',
-        name: 'quorums that do not fit the voters are refused at a restart',
+        name: 'number of voters are refused at a restart',
       },
     ],
   },
@@ -198,7 +198,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/scenarios/scenarios.test.ts',
-        name: 'no read is answered from a state that is to be replaced',
+        name: 'no read is answered from a state',
       },
     ],
   },
@@ -239,7 +239,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/simulation/chaos.test.ts',
-        name: 'and the group works again afterwards a group that sleeps when idle',
+        name: 'afterwards, with hibernation when idle',
       },
     ],
   },
@@ -294,7 +294,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/inflight-growth.test.ts',
-        name: 'a window that has wrapped around keeps its order when it grows',
+        name: 'the window of in-flight messages keeps',
       },
     ],
   },
@@ -308,7 +308,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/proposals.test.ts',
-        name: 'entries and bytes wait, for what is empty, and where nothing waits',
+        name: 'a proposal is admitted within the limits',
       },
     ],
   },

@@ -12,7 +12,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/log/conformance.test.ts',
-        name: 'in /data data of another algorithm, or of a newer format, is refused',
+        name: 'simulated file system: data of another algorithm, or of a newer format, is refused',
       },
     ],
   },
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/snapshots/snapshot-files.test.ts',
-        name: 'damaged snapshot of a group at most, and none of a group that is gone',
+        name: 'at most one damaged snapshot file',
       },
     ],
   },

@@ -107,7 +107,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'STALLED_ATTEMPTS = 600',
     breaks: 'A leader with a stalled disk steps down in the end without a willing successor.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'in the end' },
+      {
+        file: 'packages/raft/test/recovery/stalled-disk.test.ts',
+        name: 'a leader is eventually replaced if the removal|a leader with a stalled disk is eventually',
+      },
       {
         file: 'tests/integration/test/recovery/stalled-disk.test.ts',
         name: 'paxos a leader steps down in the end',
@@ -122,7 +125,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A leader with a stalled disk stays if the voters that answer can commit but not elect.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'commit but not elect' },
+      {
+        file: 'packages/raft/test/recovery/stalled-disk.test.ts',
+        name: 'a leader keeps leading through a disk stall if the reachable',
+      },
     ],
   },
   {
@@ -311,7 +317,10 @@ export const mutants: readonly Mutant[] = [
     replace: ' && !awaitsReadmission(r)',
     breaks: 'A member without state holds no stalled leader if the others can elect one.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'new learner has died' },
+      {
+        file: 'packages/raft/test/recovery/stalled-disk.test.ts',
+        name: 'with a stalled disk is eventually replaced by a voter',
+      },
     ],
   },
   {

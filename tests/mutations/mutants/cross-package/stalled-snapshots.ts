@@ -89,7 +89,10 @@ export const mutants: readonly Mutant[] = [
     replace: ' || (r.avoidsLeading && !r.sealed)',
     breaks: 'A leader that should not lead leaves an adopted stop-sign that it cannot decide.',
     killedBy: [
-      { file: 'packages/paxos/test/membership/adopted-stop-sign.test.ts', name: 'should not lead' },
+      {
+        file: 'packages/paxos/test/membership/adopted-stop-sign.test.ts',
+        name: 'a draining leader that cannot decide',
+      },
     ],
   },
   {

@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-restore-deletes-captured',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'this.#holds.size === 0',
     replace: 'this.#holds.size >= 0',
     breaks: 'A backup can read its state after the replica was restored.',
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-commit-overtakes-read',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'reads.length > 0',
     replace: 'reads.length < 0',
     breaks: 'A range read sees rows and mirrors of one time.',
@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-old-state-kept',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'if (generation === this.#committed) return',
     replace: 'if (this.#committed !== undefined) return',
     breaks: 'A state that a snapshot has replaced is deleted.',
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-root-after-failed-write',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'if (this.#failure === undefined) await work()',
     replace: 'await work()',
     breaks: 'A root never names records that were not written.',
@@ -101,7 +101,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-failed-read-forgotten',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: '(this.#failure ??= isQuorateError',
     replace: '(isQuorateError',
     breaks: 'A replica with a damaged record stops.',
@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-replaced-state-forgotten',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'if (current !== undefined) await database.purge(prefix, current.prefix)',
     replace: '',
     breaks: 'A state that a snapshot has replaced takes no room, also after a loss of power.',
@@ -179,7 +179,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-number-used-twice',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'sealedPut(this.#nextKey, next.view()),',
     replace: '',
     breaks: 'A damaged key does not make a read return a record that was deleted.',
@@ -187,7 +187,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-damaged-next-refuses',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: '    } catch {\n      return UNREACHED',
     replace: '    } catch (error) {\n      throw error',
     breaks: 'A damaged record of the next number does not keep a shard from a host.',
@@ -195,7 +195,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-uncommitted-only-cleared',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'purge(prefix, current.prefix)',
     replace: 'purge(prefix, prefix + sortable(current.id - 1))',
     breaks: 'A loss of power brings back no records that a start has deleted.',
@@ -205,7 +205,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-dropped-state-forgotten',
-    file: 'packages/runtime/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/shard-storage.ts',
     find: 'purge(prefix, current.prefix)',
     replace: 'purge(prefix + sortable(current.id - 1), current.prefix)',
     breaks: 'The records of a dropped shard go, also if the shard returns before a loss of power.',

@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/replication/sleeping.test.ts',
-        name: 'a write at a follower has a leader elected where that of a sleeping group has died',
+        name: 'a write at a follower triggers an election if the leader',
       },
     ],
   },
@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/scenarios/scenarios.test.ts',
-        name: 'a write at a follower has a leader elected where that of a sleeping group has died',
+        name: 'a write at a follower triggers an election',
       },
     ],
   },
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/raft/test/replication/sleeping.test.ts',
-        name: 'a leader that sleeps holds the others for there, whatever happens meanwhile',
+        name: 'a hibernating leader reports its peers as active, even after',
       },
     ],
   },

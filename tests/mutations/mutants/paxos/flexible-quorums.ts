@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.change?.id !== undefined',
     replace: 'r.change !== undefined',
     breaks: 'Voters that are down can be replaced while a readmission waits for them.',
-    killedBy: killer('are replaced'),
+    killedBy: killer('a crashed voter can be replaced'),
   },
   {
     id: 'flexible-quorums-transfer-without-quorum',
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     find: ' || p.starved.includes(id)',
     replace: '',
     breaks: 'Leadership moves to a voter that reaches a quorum which the leader does not.',
-    killedBy: killer('only others reach'),
+    killedBy: killer('a leader transfers leadership to a voter'),
   },
   {
     id: 'flexible-quorums-target-asked-without-quorum',
@@ -61,6 +61,6 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(prepareQuorum(voters, options), acceptQuorum(voters, options))',
     replace: 'prepareQuorum(voters, options)',
     breaks: 'One voter that reaches both quorums is enough for the group to decide.',
-    killedBy: killer('too few others to decide'),
+    killedBy: killer('the only voter that is connected to an accept'),
   },
 ]

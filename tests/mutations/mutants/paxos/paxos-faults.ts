@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     find: 'sendHeartbeatReply(r, from, m.round, r.durableSeq < r.promiseSeq)',
     replace: 'sendHeartbeatReply(r, from, m.round)',
     breaks: 'A replica with an empty disk has granted no lease.',
-    killedBy: [{ file: scenarios, name: 'though its disk held nothing yet' }],
+    killedBy: [{ file: scenarios, name: 'before its first disk write' }],
   },
   {
     id: 'paxos-faults-proposer-unbound',
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.now < until && !transfer) {',
     replace: 'if (r.now < until && r.now < 0) {',
     breaks: 'A lease keeps its voter from preparing a ballot itself.',
-    killedBy: [{ file: scenarios, name: 'itself included' }],
+    killedBy: [{ file: scenarios, name: 'does not campaign during a lease' }],
   },
   {
     id: 'paxos-faults-removed-leader-transfers',
@@ -69,7 +69,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return m.transfer && m.accepted >= r.promised',
     replace: 'return m.transfer',
     breaks: 'A transfer sets aside only leases of ballots up to the one whose leader asked for it.',
-    killedBy: [{ file: scenarios, name: 'a request to take over that comes late' }],
+    killedBy: [{ file: scenarios, name: 'the lease of a later ballot' }],
   },
   {
     id: 'paxos-faults-compacted-while-read',
@@ -252,7 +252,7 @@ export const mutants: readonly Mutant[] = [
     find: "  r.change = changeOf(r, id, target, 'confirm')\n  startRound(r)\n",
     replace: '  r.out.complete(id)\n',
     breaks: 'A change to the members that there are is complete where the leader is the latest.',
-    killedBy: [{ file: scenarios, name: 'a change to the members that there are' }],
+    killedBy: [{ file: scenarios, name: 'requests the current members' }],
   },
   {
     id: 'paxos-faults-asleep-without-successor',
@@ -260,7 +260,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#rules.wake(r)\n    const target',
     replace: '    const target',
     breaks: 'A leader whose group sleeps finds a voter to transfer leadership to.',
-    killedBy: [{ file: scenarios, name: 'a leader whose group sleeps' }],
+    killedBy: [{ file: scenarios, name: 'the leader of a hibernating group c(an|hooses)' }],
   },
   {
     id: 'paxos-faults-lost-snapshot',
@@ -285,7 +285,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!r.refilling && r.durableSeq >= r.promiseSeq) deliverUpTo',
     replace: 'if (!r.refilling) deliverUpTo',
     breaks: 'What a ballot decided is applied once the promise that came with the news is durable.',
-    killedBy: [{ file: scenarios, name: 'a replica that has applied what a ballot decided' }],
+    killedBy: [{ file: scenarios, name: 'a replica that applied a decided entry' }],
   },
   {
     id: 'paxos-faults-lost-entries-unnoticed',
@@ -304,7 +304,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: scenarios,
-        name: 'a leader whose group sleeps transfers leadership to a voter that lives',
+        name: 'chooses a running voter',
       },
     ],
   },
@@ -322,7 +322,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return r.avoidsLeading || !mayLead(r) ? 0 : r.options.priority',
     replace: 'return mayLead(r) ? r.options.priority : 0',
     breaks: 'A host that is about to leave does not get leadership back.',
-    killedBy: [{ file: scenarios, name: 'a replica that should not lead' }],
+    killedBy: [{ file: scenarios, name: 'a replica on a draining host' }],
   },
   {
     id: 'paxos-faults-two-without-one-disk',
@@ -346,7 +346,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.config === 0) seekGroup(r, peer)',
     replace: 'if (r.config < 0) seekGroup(r, peer)',
     breaks: 'A replica without members asks whom it can reach.',
-    killedBy: [{ file: scenarios, name: 'a replica made anew in a group that sleeps' }],
+    killedBy: [{ file: scenarios, name: 'even if no connection was lost' }],
   },
   {
     id: 'paxos-faults-lost-disk-while-asleep',
@@ -361,7 +361,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A leader that sleeps notices a peer that comes back without its state.',
-    killedBy: [{ file: scenarios, name: 'an idle group outlives' }],
+    killedBy: [{ file: scenarios, name: 'an idle group keeps its entries' }],
   },
   {
     id: 'paxos-faults-no-member-and-awake',
@@ -369,7 +369,7 @@ export const mutants: readonly Mutant[] = [
     find: '> 0 && isMember(r.membership, r.id)',
     replace: '> 0 && r.config > 0',
     breaks: 'A replica that is no member lets the group sleep.',
-    killedBy: [{ file: scenarios, name: 'a replica that is no member' }],
+    killedBy: [{ file: scenarios, name: 'a replica that is not a member' }],
   },
   {
     id: 'paxos-faults-told-of-others-only',
@@ -403,7 +403,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (p.heardAt >= r.stalledAt) p.heardAt',
     replace: 'p.heardAt',
     breaks: 'A leader whose every tick is late resigns too.',
-    killedBy: [{ file: scenarios, name: 'a leader whose every tick is late resigns' }],
+    killedBy: [{ file: scenarios, name: 'timers always fire late resigns' }],
   },
   {
     id: 'paxos-faults-no-last-resort',
@@ -411,7 +411,7 @@ export const mutants: readonly Mutant[] = [
     find: '(r.options.priority > 0 || r.timeouts >= TIMEOUTS_MAX)',
     replace: 'r.options.priority > 0',
     breaks: 'A voter of priority 0 leads where the one that should has lost its disk.',
-    killedBy: [{ file: scenarios, name: 'where the one that should has lost its disk' }],
+    killedBy: [{ file: scenarios, name: 'highest-priority voter lead again' }],
   },
   {
     id: 'paxos-faults-removed-while-another-is-down',
@@ -419,7 +419,7 @@ export const mutants: readonly Mutant[] = [
     find: '((p ?? joiners.get(id))?.answeredAt ?? Number.NEGATIVE_INFINITY) <= since',
     replace: 'since === Number.POSITIVE_INFINITY',
     breaks: 'No change leaves a group with too few voters that are up.',
-    killedBy: [{ file: scenarios, name: 'a member is not removed while the others' }],
+    killedBy: [{ file: scenarios, name: 'a member is not removed while the' }],
   },
   {
     id: 'paxos-faults-joined-and-gone',
@@ -427,7 +427,7 @@ export const mutants: readonly Mutant[] = [
     find: '(p ?? joiners.get(id))?.answeredAt ?? Number.NEGATIVE_INFINITY',
     replace: 'p?.answeredAt ?? r.now',
     breaks: 'No change hands a group over to new members of which most have failed since.',
-    killedBy: [{ file: scenarios, name: 'no configuration begins after so many' }],
+    killedBy: [{ file: scenarios, name: 'waits until a quorum of the new voters' }],
   },
   {
     id: 'paxos-faults-waits-for-all-disks',
@@ -435,7 +435,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return unsure === 0 || length - unsure >= needed',
     replace: 'return unsure === 0 || needed === 0',
     breaks: 'A voter that failed after it had lost its disk keeps no other from its vote.',
-    killedBy: [{ file: scenarios, name: 'though another has failed before it could' }],
+    killedBy: [{ file: scenarios, name: 'another recovering voter' }],
   },
   {
     id: 'paxos-faults-waits-for-no-disk',
@@ -459,7 +459,7 @@ export const mutants: readonly Mutant[] = [
     find: '  r.deferredRounds = 0\n',
     replace: '  r.deferredRounds = 0\n  r.timeouts = 0\n',
     breaks: 'A candidate that cannot lead keeps no voter of priority 0 from it.',
-    killedBy: [{ file: scenarios, name: 'the only voter that has it is to lead as a last resort' }],
+    killedBy: [{ file: scenarios, name: 'the only up-to-date voter has priority 0' }],
   },
   {
     id: 'paxos-faults-hasty-candidate',
@@ -468,7 +468,7 @@ export const mutants: readonly Mutant[] = [
     replace: '(0.5 + r.jitter)',
     breaks:
       'A candidate that needs a snapshot leaves the lead also to a voter that waits for all others.',
-    killedBy: [{ file: scenarios, name: 'the only voter that has it is to lead last' }],
+    killedBy: [{ file: scenarios, name: 'the only up-to-date voter is draining' }],
   },
   {
     id: 'paxos-faults-fetch-keeps-a-candidate',
@@ -485,7 +485,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.reads.size === 0 && ',
     replace: '',
     breaks: 'A follower with a forwarded read notices the loss of its leader.',
-    killedBy: [{ file: unnoticed, name: 'a read at a follower' }],
+    killedBy: [{ file: unnoticed, name: 'a follower read is answered if the leader' }],
   },
   {
     id: 'paxos-faults-learner-trusts-a-silent-leader',
@@ -495,7 +495,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that cannot lead wakes the voters if its leader does not answer.',
     killedBy: [
       { file: unnoticed, name: 'a read at a learner' },
-      { file: unnoticed, name: 'a read that asks a quorum' },
+      { file: unnoticed, name: 'a quorum read is answered if the leader' },
     ],
   },
   {
@@ -539,7 +539,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.fetch !== undefined',
     breaks: 'A voter remains an acceptor during its state transfer, also in the next membership.',
     killedBy: [
-      { file: `${test}/recovery/idle-refill.test.ts`, name: 'learns late of a stop-sign' },
+      { file: `${test}/recovery/idle-refill.test.ts`, name: 'a voter that learns of a stop-sign' },
     ],
   },
   {
@@ -550,7 +550,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A voter catches up during its state transfer, also with entries that the snapshot has.',
     killedBy: [
-      { file: `${test}/recovery/idle-refill.test.ts`, name: 'lacks entries of its snapshot' },
+      { file: `${test}/recovery/idle-refill.test.ts`, name: 'a voter that lacks entries covered' },
     ],
   },
   {
@@ -567,7 +567,12 @@ export const mutants: readonly Mutant[] = [
     find: 'tryOtherDonors(r, from) && !asks',
     replace: '!asks && tryOtherDonors(r, from)',
     breaks: 'The wait for a donor does not grow while it answers.',
-    killedBy: [{ file: `${test}/replication/catching-up.test.ts`, name: 'for a silent one' }],
+    killedBy: [
+      {
+        file: `${test}/replication/catching-up.test.ts`,
+        name: 'does not treat a peer that answers',
+      },
+    ],
   },
   {
     id: 'paxos-faults-refill-hides-a-complete-log',

@@ -111,7 +111,12 @@ export const mutants: readonly Mutant[] = [
     find: 'if (m.blank || m.round > p.lostStateRound) p.briefed',
     replace: 'p.briefed',
     breaks: 'An answer from before the loss of a disk does not count as a briefing.',
-    killedBy: [{ file: `${test}/recovery/earlier-disks.test.ts`, name: 'a late answer' }],
+    killedBy: [
+      {
+        file: `${test}/recovery/earlier-disks.test.ts`,
+        name: 'a late heartbeat reply from before',
+      },
+    ],
   },
   {
     id: 'paxos-repair-entries-without-members',

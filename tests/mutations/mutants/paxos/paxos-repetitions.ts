@@ -42,7 +42,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.now < r.handOverAfter',
     breaks: 'Failing transfers do not put off a readmission.',
     killedBy: [
-      { file: 'packages/paxos/test/membership/membership.test.ts', name: 'that keeps failing' },
+      {
+        file: 'packages/paxos/test/membership/membership.test.ts',
+        name: 'a leader still appends the stop-sign',
+      },
     ],
   },
   {
@@ -82,7 +85,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.now >= inspection.sentAt + retryMs(r)',
     replace: 'r.now - inspection.sentAt >= retryMs(r)',
     breaks: 'A read without a leader asks again at the tick that was requested for it.',
-    killedBy: [{ file: 'packages/paxos/test/replication/reads.test.ts', name: 'time is rounded' }],
+    killedBy: [
+      {
+        file: 'packages/paxos/test/replication/reads.test.ts',
+        name: 'is retried at its scheduled tick',
+      },
+    ],
   },
   {
     id: 'paxos-repetitions-priority-0-never-backs-off',
@@ -90,7 +98,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.priority || 0.5',
     replace: 'r.options.priority',
     breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
-    killedBy: [{ file: 'packages/paxos/test/election/election.test.ts', name: 'from priority 0' }],
+    killedBy: [
+      {
+        file: 'packages/paxos/test/election/election.test.ts',
+        name: 'away from a leader of priority',
+      },
+    ],
   },
   {
     id: 'paxos-repetitions-priority-0-waits-again',
@@ -99,7 +112,10 @@ export const mutants: readonly Mutant[] = [
     replace: '  r.leaderSince = r.now\n  r.timeouts = 0\n',
     breaks: 'A leader of priority 0 campaigns again at once after a failed transfer.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'preempted in vain' },
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'a leader of priority 0 that is preempted',
+      },
     ],
   },
   {
@@ -125,7 +141,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A stop-sign waits for the briefing of a needed voter that has just lost its disk.',
     killedBy: [
-      { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'its earlier briefing' },
+      {
+        file: 'packages/paxos/test/recovery/empty-voters.test.ts',
+        name: 'from a voter with an empty disk',
+      },
     ],
   },
   {
@@ -135,7 +154,10 @@ export const mutants: readonly Mutant[] = [
     replace: '  p.answeredAt = r.now\n  recordStateLoss(r, p)\n',
     breaks: 'A stop-sign waits for the briefing of a needed voter that has lost its disk again.',
     killedBy: [
-      { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'its earlier briefing' },
+      {
+        file: 'packages/paxos/test/recovery/empty-voters.test.ts',
+        name: 'from a voter with an empty disk',
+      },
     ],
   },
   {
@@ -145,7 +167,10 @@ export const mutants: readonly Mutant[] = [
     replace: '  p.decided = reported.decided\n  if (!reported.blank) p.answeredAt = r.now\n',
     breaks: 'A stop-sign waits for a needed voter that has failed since its promise.',
     killedBy: [
-      { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'a long adoption' },
+      {
+        file: 'packages/paxos/test/recovery/empty-voters.test.ts',
+        name: 'a membership change does not count',
+      },
     ],
   },
 ]

@@ -110,7 +110,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/replication/silent-donors.test.ts',
-        name: 'the donor of another',
+        name: 'a replica does not fetch entries',
       },
     ],
   },
@@ -121,7 +121,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'Requests to members that are gone do not keep a replica from a snapshot.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'takes the snapshot' },
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'a damaged log installs a snapshot',
+      },
     ],
   },
   {
@@ -141,7 +144,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.config === 0',
     breaks: 'An empty voter that knows only former members wakes its group.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'is none of them' },
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'that joined later' },
     ],
   },
   {
@@ -151,7 +154,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'seekLeader(r)',
     breaks: 'An empty voter wakes its group if the others of its first members are gone.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'is one of them' },
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'is an initial member',
+      },
     ],
   },
   {
@@ -161,7 +167,10 @@ export const mutants: readonly Mutant[] = [
     replace: '0 >=',
     breaks: 'Entries that arrive early are limited in bytes.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'limited in bytes' },
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'a replica limits the bytes of',
+      },
     ],
   },
   {
@@ -216,7 +225,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/replication/silent-donors.test.ts',
-        name: 'restarts with members',
+        name: 'restarts with an old',
       },
     ],
   },
@@ -227,7 +236,10 @@ export const mutants: readonly Mutant[] = [
     replace: "(r.role === 'follower' && r.isVoter && r.leftoverFrom === undefined)",
     breaks: 'A voter misses its leader, also when the last message has repaired its log.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'the last message' },
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'right after it has repaired',
+      },
     ],
   },
   {
@@ -239,7 +251,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/membership/flexible-quorums.test.ts',
-        name: 'completes no quorum',
+        name: 'a voter that has lost its disk does not count',
       },
     ],
   },
@@ -273,7 +285,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/replication/catching-up.test.ts',
-        name: 'asks the leader while',
+        name: 'entries only from the leader',
       },
     ],
   },
@@ -296,7 +308,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/paxos/test/replication/catching-up.test.ts',
-        name: 'asks the leader while',
+        name: 'entries only from the leader',
       },
     ],
   },
@@ -318,7 +330,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'An empty replica that reaches only a follower catches up after a failed transfer.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'asks a failed donor' },
+      {
+        file: 'packages/paxos/test/replication/catching-up.test.ts',
+        name: 'retries the same peer',
+      },
     ],
   },
   {
@@ -328,7 +343,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'scheduleElectionTimer(r)',
     breaks: 'Snapshots that fail do not keep a voter from looking for a leader.',
     killedBy: [
-      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'does not put off' },
+      {
+        file: 'packages/paxos/test/replication/catching-up.test.ts',
+        name: 'does not postpone its campaign',
+      },
     ],
   },
 ]

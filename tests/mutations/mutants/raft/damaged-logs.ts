@@ -38,7 +38,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A voter that a leader has repaired with a shorter log refuses its vote to an equal log.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'a replica whose repair' },
+      {
+        file: 'packages/raft/test/recovery/damage.test.ts',
+        name: 'to be obsolete .a new entry',
+      },
     ],
   },
   {
@@ -49,7 +52,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A voter that a snapshot has repaired with a shorter log cannot replace a failed leader.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'a snapshot has repaired' },
+      {
+        file: 'packages/raft/test/recovery/damage.test.ts',
+        name: 'a voter whose damaged log was replaced by a snapshot at',
+      },
     ],
   },
   {
@@ -68,7 +74,12 @@ export const mutants: readonly Mutant[] = [
     find: 'recovered.lastEpochKnown === true',
     replace: 'recovered.lastEpochKnown !== false',
     breaks: 'A voter does not rely on the term of an entry for which its storage does not vouch.',
-    killedBy: [{ file: 'packages/raft/test/recovery/damage.test.ts', name: 'of an unknown term' }],
+    killedBy: [
+      {
+        file: 'packages/raft/test/recovery/damage.test.ts',
+        name: 'a replica assumes that an unreadable',
+      },
+    ],
   },
   {
     id: 'damaged-logs-guessed-epoch-known',
@@ -77,7 +88,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A storage does not vouch for the epoch of an entry whose record is lost.',
     killedBy: [
-      { file: 'packages/storage-fs/test/recovery/last-epoch.test.ts', name: 'recorded as lost' },
+      {
+        file: 'packages/storage-fs/test/recovery/last-epoch.test.ts',
+        name: 'the epoch of the last entry',
+      },
     ],
   },
 ]

@@ -57,7 +57,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A replica of Raft that does not know the members asks again after a lost message.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'asks again after a lost' },
+      {
+        file: 'packages/raft/test/recovery/damage.test.ts',
+        name: 'asks for the members again after its request',
+      },
     ],
   },
   {
@@ -93,7 +96,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A replica that is no member lets a group of Raft hibernate.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'of which it is no member' },
+      {
+        file: 'packages/raft/test/recovery/damage.test.ts',
+        name: 'that does not know the members of a hibernating group does not',
+      },
     ],
   },
 ]

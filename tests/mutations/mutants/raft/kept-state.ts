@@ -117,7 +117,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'appliedIndex < 0',
     breaks: 'No survivor carries a group with a log that may be behind its state.',
     killedBy: [
-      { file: 'packages/raft/test/election/quorum-loss.test.ts', name: 'repaired in part' },
+      {
+        file: 'packages/raft/test/election/quorum-loss.test.ts',
+        name: 'forced recovery refuses a partly repaired',
+      },
     ],
   },
 ]

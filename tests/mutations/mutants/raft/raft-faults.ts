@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     find: '    voteForWinner(r, leader)\n',
     replace: '',
     breaks: 'A candidate that lost never leads without a vote.',
-    killedBy: pairs('a candidate that lost its term'),
+    killedBy: pairs('a former losing candidate is not elected'),
   },
   {
     id: 'raft-faults-commit-before-removal-stored',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isLeavingPair(r)) return',
     replace: 'if (r.now < 0 && isLeavingPair(r)) return',
     breaks: 'The last leader of two has every committed entry after a crash.',
-    killedBy: pairs('that leaves commits nothing'),
+    killedBy: pairs('a leader that is removing itself commits only'),
   },
   {
     id: 'raft-faults-removal-sent-first',
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.commitIndex >= r.termStart ?',
     replace: 'r.commitIndex >= 0 ?',
     breaks: 'A leader that was replaced commits nothing with a voter that lost its disk.',
-    killedBy: pairs('a learner may have been promoted'),
+    killedBy: pairs('a learner may have become a third voter'),
   },
   {
     id: 'raft-faults-unreadable-third-voter',
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
     find: 'm.lastIndex <= log.lastIndex',
     replace: 'true',
     breaks: 'An entry that a third voter has committed survives a damaged log.',
-    killedBy: pairs('added a third voter cannot be read'),
+    killedBy: pairs('two voters need the third member'),
   },
   {
     id: 'raft-faults-slow-follower-given-up',
@@ -72,7 +72,10 @@ export const mutants: readonly Mutant[] = [
     replace: '1',
     breaks: 'A follower behind a slow line gets its entries from one leader, and catches up.',
     killedBy: [
-      { file: `${tests}/scenarios/scenarios.test.ts`, name: 'entries take long' },
+      {
+        file: `${tests}/scenarios/scenarios.test.ts`,
+        name: 'its messages to one follower are lost',
+      },
       'tests/integration/test/simulation/hosts/slow-links.test.ts',
     ],
   },
@@ -82,7 +85,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return r.lacksCommands || r.configs.hasWitness(r.id)',
     replace: 'return r.membership.witnesses.includes(r.id)',
     breaks: 'A log without commands never becomes the log of the group.',
-    killedBy: witnesses('a former witness that is made a full voter is restored first'),
+    killedBy: witnesses('a former witness installs a snapshot before it becomes a full'),
   },
   {
     id: 'raft-faults-witness-compacted',
@@ -90,7 +93,7 @@ export const mutants: readonly Mutant[] = [
     find: 'commandsUpTo(r) <= index',
     replace: 'r.lacksCommands',
     breaks: 'A replica remembers that it was a witness when its log forgets it.',
-    killedBy: witnesses('a former witness that falls back to its previous snapshot'),
+    killedBy: witnesses('a former witness fetches the state again'),
   },
   {
     id: 'raft-faults-witness-forgotten-at-start',
@@ -98,7 +101,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (hidesMissingCommands(r, index))',
     replace: 'if (hidesMissingCommands(r, index) && compactTo > 0)',
     breaks: 'A replica remembers that it was a witness when a snapshot makes a start forget it.',
-    killedBy: witnesses('a former witness that falls back to its previous snapshot'),
+    killedBy: witnesses('a former witness fetches the state again'),
   },
   {
     id: 'raft-faults-lease-comes-back',
@@ -129,7 +132,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)',
     replace: 'if (r.now < 0) beginRefill(r, undefined)',
     breaks: 'A former witness that is made a full member gets the state that it lacks.',
-    killedBy: witnesses('a former witness that is made a full voter is restored first'),
+    killedBy: witnesses('a former witness installs a snapshot before it becomes a full'),
   },
   {
     id: 'raft-faults-witness-once-only',
@@ -137,7 +140,7 @@ export const mutants: readonly Mutant[] = [
     find: '(id) => !witnesses.includes(id) && voters.includes(id)',
     replace: '(id) => !witnesses.includes(id) && r.progress.has(id)',
     breaks: 'A change that ran out of time can be asked for again.',
-    killedBy: witnesses('a witness that did not catch up in time'),
+    killedBy: witnesses('adding a witness can be retried after the first attempt timed'),
   },
   {
     id: 'raft-faults-lost-disk-while-asleep',
@@ -152,7 +155,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A leader that sleeps wakes for a peer that lost its state.',
-    killedBy: returning('an idle group outlives'),
+    killedBy: returning('an idle group keeps working when the disks of its followers'),
   },
   {
     id: 'raft-faults-made-anew-in-silence',
@@ -160,7 +163,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
     replace: 'if (r.now < 0) {',
     breaks: 'A replica without members asks whom it can reach.',
-    killedBy: returning('a replica made anew in a group that sleeps'),
+    killedBy: returning('a replica that lost its disk rejoins a hibernating group'),
   },
   {
     id: 'raft-faults-two-wait-for-ever',
@@ -168,7 +171,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (canCommit(r)) repeatMembership(r)',
     replace: 'repeatMembership(r)',
     breaks: 'A leader repeats the members only where that entry can commit.',
-    killedBy: returning('a change to the present members that no quorum confirms'),
+    killedBy: returning('that changes nothing fails with NO_QUORUM'),
   },
   {
     id: 'raft-faults-two-without-leader',
@@ -177,7 +180,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'p.hasLostState',
     breaks:
       'A leader stays while no other voter can lead, so that it can remove a member without state.',
-    killedBy: returning('a change to the present members that no quorum confirms'),
+    killedBy: returning('that changes nothing fails with NO_QUORUM'),
   },
   {
     id: 'raft-faults-lost-entries-unnoticed',
@@ -185,7 +188,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (m.commit > r.log.lastIndex) r.out.send',
     replace: 'if (m.commit < 0) r.out.send',
     breaks: 'A follower says so when it lacks what its leader takes it to hold.',
-    killedBy: damage('a follower whose log was damaged gets its entries back'),
+    killedBy: damage('a follower with a damaged log'),
   },
   {
     id: 'raft-faults-alone-by-damage',
@@ -193,7 +196,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (promotable(r) && electsAlone(r)',
     replace: 'if (electsAlone(r)',
     breaks: 'A damaged log does not prove that a replica is the only voter.',
-    killedBy: damage('a replica that starts again gives no vote'),
+    killedBy: damage('a restarted replica grants no vote'),
   },
   {
     id: 'raft-faults-lease-while-target-catches-up',
@@ -210,9 +213,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return r.avoidsLeading || !promotable(r) ? 0 : r.options.priority',
     replace: 'return r.avoidsLeading ? 0 : r.options.priority',
     breaks: 'Leadership does not move to a voter that cannot lead yet.',
-    killedBy: refills(
-      'a leader does not transfer leadership to a preferred voter that is being refilled',
-    ),
+    killedBy: refills('a leader does not transfer leadership to a higher-priority'),
   },
   {
     id: 'raft-faults-drained-host-preferred',
@@ -223,7 +224,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'a replica that should not lead is elected only where no other can be',
+        name: 'a voter that is told to avoid leading is elected only if no',
       },
       'tests/integration/test/membership/drained-host.test.ts',
     ],
@@ -241,7 +242,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A snapshot whose bytes are lost is replaced by another.',
-    killedBy: refills('a member is sent another snapshot where the bytes of the latest are lost'),
+    killedBy: refills('a follower catches up from a new snapshot if the leader has'),
   },
   {
     id: 'raft-faults-transfer-asleep',
@@ -249,7 +250,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#rules.wake(r)\n    const target',
     replace: '    const target',
     breaks: 'A leader whose group sleeps finds a successor.',
-    killedBy: sleeping('a leader whose group sleeps transfers leadership'),
+    killedBy: sleeping('a hibernating leader transfers leadership'),
   },
   {
     id: 'raft-faults-members-unconfirmed',
@@ -277,7 +278,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'Members are confirmed only by a leader that is proven to be the latest.',
-    killedBy: sleeping('a leader that was replaced while it slept confirms no members'),
+    killedBy: sleeping('a leader that was deposed during hibernation does not confirm'),
   },
   {
     id: 'raft-faults-survivor-without-state',
@@ -286,7 +287,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (isDamaged(state)) continue',
     breaks: 'The survivor of a lost majority is one that can carry the group.',
     killedBy: [
-      { file: `${tests}/election/quorum-loss.test.ts`, name: 'of equal logs one is chosen' },
+      {
+        file: `${tests}/election/quorum-loss.test.ts`,
+        name: 'among equal logs, bestSurvivor picks a full',
+      },
     ],
   },
   {
@@ -295,7 +299,7 @@ export const mutants: readonly Mutant[] = [
     find: 'withoutCommands(entries, p.witnessFrom)',
     replace: 'withoutCommands(entries, 0)',
     breaks: 'A learner that becomes a witness gets every command from before.',
-    killedBy: witnesses('a learner that is to be a witness'),
+    killedBy: witnesses('a learner that becomes a witness still applies'),
   },
   {
     id: 'raft-faults-witness-applies-commands',
@@ -303,7 +307,7 @@ export const mutants: readonly Mutant[] = [
     find: 'apply: applicable(r, effects.apply)',
     replace: 'apply: effects.apply',
     breaks: 'A state machine applies no command without all earlier ones.',
-    killedBy: witnesses('the state machine of a witness gets no command'),
+    killedBy: witnesses('a witness never applies a command'),
   },
   {
     id: 'raft-faults-witness-reads-early',
@@ -311,7 +315,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.membership.witnesses.includes(from)) return\n',
     replace: '',
     breaks: 'No read passes at a witness that does not know yet to be one.',
-    killedBy: witnesses('a learner that is to be a witness'),
+    killedBy: witnesses('a learner that becomes a witness still applies'),
   },
   {
     id: 'raft-faults-witness-fresh-early',
@@ -319,7 +323,7 @@ export const mutants: readonly Mutant[] = [
     find: 'knowsCommit && !r.membership.witnesses.includes(p.id)',
     replace: 'knowsCommit',
     breaks: 'No bounded read passes at a witness that does not know yet to be one.',
-    killedBy: witnesses('a learner that is to be a witness'),
+    killedBy: witnesses('a learner that becomes a witness still applies'),
   },
   {
     id: 'raft-faults-upgraded-witness',
@@ -327,7 +331,7 @@ export const mutants: readonly Mutant[] = [
     find: '(!r.isVoter && mustRestore(r))',
     replace: 'mustRestore(r)',
     breaks: 'A voter that an earlier version made of a witness counts for as much as a witness.',
-    killedBy: witnesses('a voter that was a witness in an earlier version counts'),
+    killedBy: witnesses('a witness promoted to full voter by an older release'),
   },
   {
     id: 'raft-faults-reads-while-refilled',
@@ -335,7 +339,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.refill === undefined) r.out.read',
     replace: 'if (r.refill === undefined || r.now >= 0) r.out.read',
     breaks: 'No read is answered from a state that is to be replaced.',
-    killedBy: refills('no read is answered from a state'),
+    killedBy: refills('a follower serves no read from its old state during a state'),
   },
   {
     id: 'raft-faults-successor-dead',
@@ -343,7 +347,7 @@ export const mutants: readonly Mutant[] = [
     find: '  transfer.chooseAgain(r)\n',
     replace: '',
     breaks: 'A leader that chooses its successor does not wait for one that has died.',
-    killedBy: sleeping('a leader whose group sleeps transfers leadership to a voter that lives'),
+    killedBy: sleeping('a hibernating leader transfers leadership to a running voter'),
   },
   {
     id: 'raft-faults-ahead-of-its-log',
@@ -351,7 +355,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(recovered.lastIndex, hard.lostIndex)',
     replace: 'recovered.lastIndex',
     breaks: 'A replica whose log is shorter than what it has applied starts again.',
-    killedBy: damage('a state that is ahead of a damaged log says'),
+    killedBy: damage('a replica whose state machine is ahead'),
   },
   {
     id: 'raft-faults-lost-term-grows',
@@ -359,7 +363,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.lostIndex > 0) return\n',
     replace: '',
     breaks: 'A voter with an unreadable last entry elects a complete log, however often it starts.',
-    killedBy: damage('a last entry that cannot be read asks no more'),
+    killedBy: damage('a restart does not change which candidates'),
   },
   {
     id: 'raft-faults-removed-and-awake',
@@ -367,7 +371,7 @@ export const mutants: readonly Mutant[] = [
     find: 'notifyRemovedCandidate(r, m)',
     replace: '',
     breaks: 'A removed replica that starts again does not campaign for ever.',
-    killedBy: sleeping('a removed replica that starts again'),
+    killedBy: sleeping('a removed replica that restarts does not keep the group'),
   },
   {
     id: 'raft-faults-removed-deposes',
@@ -375,7 +379,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if ((m.pre ? m.term - 1 : m.term) > r.term) return',
     replace: 'if (r.now < 0) return',
     breaks: 'A removed replica that campaigns deposes no leader.',
-    killedBy: sleeping('a removed replica in a later term deposes no leader'),
+    killedBy: sleeping('a removed replica with a higher term does not depose'),
   },
   {
     id: 'raft-faults-lost-its-joining',
@@ -384,7 +388,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     also: [{ file: `${src}/core.ts`, find: ' || r.lostIndex > 0)) {', replace: ')) {' }],
     breaks: 'A member whose damaged log does not name it looks for its leader.',
-    killedBy: damage('a member whose log has lost that it joined'),
+    killedBy: damage('a member rejoins a hibernating group even if the entry'),
   },
   {
     id: 'raft-faults-lost-all-members',
@@ -393,7 +397,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       'if (r.hasLostState && r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
     breaks: 'A member whose damaged log names no members asks whom it can reach.',
-    killedBy: damage('a member whose log has lost that it joined'),
+    killedBy: damage('a member rejoins a hibernating group even if the entry'),
   },
   {
     id: 'raft-faults-loss-not-stored',
@@ -414,7 +418,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'a voter of priority 0 leads where only its log can win',
+        name: 'a voter of priority 0 with the most complete log leads until',
       },
     ],
   },
@@ -424,7 +428,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return target.voters.filter((id) => isMissing(id) || behind.includes(id))',
     replace: 'return behind',
     breaks: 'No change leaves a group without a quorum until a lost disk is restored.',
-    killedBy: returning('a member is removed only once another one that lost its disk'),
+    killedBy: returning('the removal of a voter waits until another voter that lost'),
   },
   {
     id: 'raft-faults-readmitted-without-members',
@@ -432,7 +436,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!p.hasLostState || p.readmitIndex === 0) return 0',
     replace: 'if (!p.hasLostState) return 0',
     breaks: 'A voter that lost its disk knows the members before it is readmitted.',
-    killedBy: returning('a founder with nothing is told who the members are, however much is read'),
+    killedBy: returning('voter that lost its disk learns the membership during reads'),
   },
   {
     id: 'raft-faults-lost-disk-of-two',
@@ -440,7 +444,7 @@ export const mutants: readonly Mutant[] = [
     find: '  return hasLostState && !countsEmptyVoters(r)',
     replace: '  return hasLostState',
     breaks: 'A group of two goes on with the member whose disk was replaced.',
-    killedBy: pairs('a group of two goes on with the member whose disk was replaced'),
+    killedBy: pairs('both disks are replaced'),
   },
   {
     id: 'raft-faults-lost-disk-of-three',
@@ -448,7 +452,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (config.index <= r.commitIndex) return true',
     replace: 'return true',
     breaks: 'A group is none of two before no third voter can be elected any more.',
-    killedBy: pairs('a group is none of two, for a voter that lost its disk'),
+    killedBy: pairs('a deposed leader cannot use a wiped follower'),
   },
   {
     id: 'raft-faults-offered-members',
@@ -456,7 +460,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.offeredAt = now\n',
     replace: '    this.offeredAt = now\n    this.readmitIndex ||= index\n',
     breaks: 'The offer of a snapshot that names the members does not replace them.',
-    killedBy: returning('a founder with nothing has the members before it counts'),
+    killedBy: returning('voter that lost its disk learns the membership if entries'),
   },
   {
     id: 'raft-faults-last-leader-of-two',
@@ -464,7 +468,7 @@ export const mutants: readonly Mutant[] = [
     find: '  r.votes.set(from, true)\n  tally(r)\n',
     replace: '',
     breaks: 'The last leader of two needs no vote of a voter that lost its disk.',
-    killedBy: pairs('the last leader of two leads again'),
+    killedBy: pairs('a restarted leader is re-elected'),
   },
   {
     id: 'raft-faults-follower-of-two',
@@ -472,7 +476,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return r.ledLast && isOneOfTwo',
     replace: 'return isOneOfTwo',
     breaks: 'A voter leads without a vote only where it was the last leader.',
-    killedBy: pairs('a voter whose last leader has lost its disk'),
+    killedBy: pairs('the follower cannot become leader'),
   },
   {
     id: 'raft-faults-added-by-two',
@@ -480,7 +484,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const isPair = membersOf(r.membership).length <= 2',
     replace: 'const isPair = membersOf(r.membership).length > 0',
     breaks: 'A log that may lack the last entries does not rule out a third voter.',
-    killedBy: pairs('the last leader of two does not lead without a third voter'),
+    killedBy: pairs('a leader that crashed while adding a third'),
   },
   {
     id: 'raft-faults-damaged-of-two',
@@ -488,7 +492,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (sharesNone && r.lostUndecided && isOneOfTwo(r, m.candidate)) {',
     replace: 'if (r.now < 0) {',
     breaks: 'An entry that one of two never got, and the other cannot read, stops no election.',
-    killedBy: pairs('a group of two outlives that an entry which only one of them had'),
+    killedBy: pairs('uncommitted entry is damaged'),
   },
   {
     id: 'raft-faults-alone-of-two',
@@ -496,7 +500,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isPair && r.options.commitSlack === 0',
     replace: 'isPair',
     breaks: 'Where one of two commits alone, an entry that it cannot read may have been committed.',
-    killedBy: pairs('no log wins without an entry that cannot be read'),
+    killedBy: pairs('with commitSlack, a group of two elects no leader if the only'),
   },
   {
     id: 'raft-faults-removed-and-unreadable',
@@ -511,7 +515,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A replica that was removed by an entry that cannot be read any more is not elected.',
-    killedBy: pairs('a replica that was removed from a group of two is not elected'),
+    killedBy: pairs('when the removal entry is damaged'),
   },
   {
     id: 'raft-faults-removed-and-forgotten',
@@ -519,7 +523,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(r.commitIndex, known, committedByWrite(r))',
     replace: 'Math.max(r.commitIndex, committedByWrite(r))',
     breaks: 'That entries which cannot be read were committed is known at each later start.',
-    killedBy: pairs('a replica that was removed from a group of two is not elected'),
+    killedBy: pairs('when the removal entry is damaged'),
   },
   {
     id: 'raft-faults-no-last-resort',
@@ -528,7 +532,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A voter of priority 0 leads where those that should have lost their disks.',
     killedBy: [
-      { file: `${tests}/scenarios/scenarios.test.ts`, name: 'where those that should have lost' },
+      {
+        file: `${tests}/scenarios/scenarios.test.ts`,
+        name: 'a voter of priority 0 leads until the higher-priority',
+      },
     ],
   },
   {
@@ -537,7 +544,7 @@ export const mutants: readonly Mutant[] = [
     find: '(p.hasLostState || p.answeredAt <= since)',
     replace: 'p.hasLostState',
     breaks: 'No change takes a quorum away from a group that has one.',
-    killedBy: returning('a member is not removed while the others are too few'),
+    killedBy: returning('the removal of a voter waits (while|even)'),
   },
   {
     id: 'raft-faults-removed-while-others-may-be-down',
@@ -545,7 +552,7 @@ export const mutants: readonly Mutant[] = [
     find: 'p.answeredAt <= since',
     replace: 'p.heardAt <= since',
     breaks: 'A new leader, or one that slept, does not take a voter for up that it has not heard.',
-    killedBy: returning('though the leader misses none yet'),
+    killedBy: returning('the removal of a voter waits even if the leader has not'),
   },
   {
     id: 'raft-faults-read-waits-for-no-entry',
@@ -553,9 +560,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(index, installed)',
     replace: 'Math.max(index, installed || r.applying + 1)',
     breaks: 'A read in an idle group ends after a failed refill.',
-    killedBy: [
-      { file: `${tests}/recovery/refills.test.ts`, name: 'ends after a refill has failed' },
-    ],
+    killedBy: [{ file: `${tests}/recovery/refills.test.ts`, name: 'transfer has failed' }],
   },
   {
     id: 'raft-faults-refill-drops-an-answer',
@@ -563,7 +568,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (!knowsRole(r)) return\n',
     replace: '  if (!knowsRole(r) || (r.refill && r.commitIndex <= r.applying)) return\n',
     breaks: 'A read that the leader has confirmed ends with the refill that it waited for.',
-    killedBy: refills('a confirmed read ends with the refill'),
+    killedBy: refills('a confirmed read waits for a state transfer, even beyond'),
   },
   {
     id: 'raft-faults-refill-holds-all-reads',
@@ -571,7 +576,12 @@ export const mutants: readonly Mutant[] = [
     find: 'refill.reads.length > r.limits.pendingCallsMax',
     replace: 'refill.reads.length < 0',
     breaks: 'The reads that wait for a refill take bounded memory.',
-    killedBy: [{ file: `${tests}/recovery/overlaps.test.ts`, name: 'the oldest read makes room' }],
+    killedBy: [
+      {
+        file: `${tests}/recovery/overlaps.test.ts`,
+        name: 'the oldest read fails with LIMIT_EXCEEDED',
+      },
+    ],
   },
   {
     id: 'raft-faults-refill-hides-a-complete-log',
@@ -580,7 +590,10 @@ export const mutants: readonly Mutant[] = [
     replace: '    if (!refills) acknowledge(r, from, m.id, r.commitIndex)\n',
     breaks: 'A voter whose log needs no snapshot gets entries during its refill.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/refills.test.ts', name: 'entries of an offered' },
+      {
+        file: 'packages/raft/test/recovery/refills.test.ts',
+        name: 'a voter that is fetching a snapshot still counts for commits',
+      },
     ],
   },
 ]

@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'one change of membership runs at a time, from appended to committed',
+        name: 'a leader rejects a membership change until the previous one',
       },
     ],
   },
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'one change of membership runs at a time, from appended to committed',
+        name: 'a leader rejects a membership change until the previous one',
       },
     ],
   },
@@ -44,7 +44,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
+        name: 'never votes in a term in which it may already have voted',
       },
     ],
   },
@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'joint consensus is left only once it is committed itself',
+        name: 'a leader leaves joint consensus only after the joint',
       },
     ],
   },
@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/membership/quorums.test.ts`,
-        name: 'against every subset an election stands as the best and the worst that outstanding votes can make of it',
+        name: 'the outcome of an election',
       },
     ],
   },
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/membership/quorums.test.ts`,
-        name: 'against every subset an index is committable exactly where a committing set of both halves holds it',
+        name: 'an index is committable exactly if a commit',
       },
     ],
   },
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'joint consensus is left only once it is committed itself',
+        name: 'a leader leaves joint consensus only after the joint',
       },
     ],
   },
@@ -119,7 +119,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'joint consensus is left only once it is committed itself',
+        name: 'a leader leaves joint consensus only after the joint',
       },
     ],
   },
@@ -132,7 +132,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'alone in one half of a joint membership, a leader does not read alone',
+        name: 'a leader that is the only new',
       },
     ],
   },
@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a peer without its past confirms no leader and commits no entry',
+        name: 'a voter that lost its disk counts for neither commits nor',
       },
     ],
   },
@@ -162,7 +162,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a peer without its past confirms no leader and commits no entry',
+        name: 'a voter that lost its disk counts for neither commits nor',
       },
     ],
   },
@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a snapshot in the middle of a change restores both halves',
+        name: 'a snapshot taken during joint consensus',
       },
     ],
   },
@@ -190,7 +190,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'asked to campaign while it may not, a replica stays where it is',
+        name: 'a learner ignores a timeoutNow message and does not campaign',
       },
     ],
   },
@@ -203,7 +203,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a snapshot holds the members in force where it stands',
+        name: 'a snapshot records the membership at its own',
       },
     ],
   },
@@ -217,7 +217,7 @@ export const mutants: readonly Mutant[] = [
       'packages/core/test/config-history.test.ts',
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a log cut back over two memberships brings back the one before both',
+        name: 'truncating two membership entries restores the membership',
       },
     ],
   },
@@ -240,7 +240,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'joint consensus is left only once it is committed itself',
+        name: 'a leader leaves joint consensus only after the joint',
       },
     ],
   },
@@ -282,7 +282,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'what a removed member acknowledged does not count for it when it comes back',
+        name: 'a leader ignores acknowledgements that a re-added member sent',
       },
     ],
   },
@@ -295,7 +295,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a change against another version of the membership is refused',
+        name: 'a membership change with the wrong',
       },
     ],
   },
@@ -309,7 +309,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'what a removed member acknowledged does not count for it when it comes back',
+        name: 'a leader ignores acknowledgements that a re-added member sent',
       },
     ],
   },
@@ -322,7 +322,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
+        name: 'never votes in a term in which it may already have voted',
       },
     ],
   },
@@ -335,7 +335,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a peer without its past confirms no leader and commits no entry',
+        name: 'a voter that lost its disk counts for neither commits nor',
       },
     ],
   },
@@ -348,7 +348,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a peer without its past confirms no leader and commits no entry',
+        name: 'a voter that lost its disk counts for neither commits nor',
       },
     ],
   },
@@ -361,7 +361,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
+        name: 'never votes in a term in which it may already have voted',
       },
     ],
   },
@@ -389,7 +389,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'freshness of a follower that has started again is never proved by what it sent before',
+        name: 'a restarted follower serves reads with maxStalenessMs locally',
       },
     ],
   },
@@ -412,7 +412,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'the answer to a read commits nothing',
+        name: 'a read reply from the leader',
       },
     ],
   },
@@ -467,7 +467,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a lease counts from when the round was sent, not from when it was answered',
+        name: 'a leader lease starts when the heartbeat was sent',
       },
     ],
   },
@@ -480,7 +480,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a lease counts from when the round was sent, not from when it was answered',
+        name: 'a leader lease starts when the heartbeat was sent',
       },
     ],
   },
@@ -526,7 +526,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (m.term < r.term) return false',
     breaks: 'Check-quorum does not refuse the target of a transfer.',
     killedBy: [
-      { file: `${tests}/edges/edges.test.ts`, name: 'terms and indexes are whole up to 53 bits' },
+      { file: `${tests}/edges/edges.test.ts`, name: 'a replica handles terms as large as' },
     ],
   },
   {

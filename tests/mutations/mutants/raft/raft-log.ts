@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'only what a message has verified is committed, whatever else the log holds',
+        name: 'a follower commits only entries that are known to match',
       },
     ],
   },
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'only what a message has verified is committed, whatever else the log holds',
+        name: 'a follower commits only entries that are known to match',
       },
     ],
   },
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'committed entries are never cut back, whatever a leader claims',
+        name: 'a follower never truncates committed entries, even if a leader',
       },
     ],
   },
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a follower that no longer has what it acknowledged is believed, and what it said before is not',
+        name: 'a leader resets the match index of a follower that lost',
       },
     ],
   },
@@ -98,7 +98,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a follower that no longer has what it acknowledged is believed, and what it said before is not',
+        name: 'a leader resets the match index of a follower that lost',
       },
     ],
   },
@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a follower that no longer has what it acknowledged is believed, and what it said before is not',
+        name: 'a leader resets the match index of a follower that lost',
       },
     ],
   },
@@ -134,7 +134,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a snapshot being fetched is not given up for a newer one of the same leader',
+        name: 'a follower continues its snapshot fetch when the same leader',
       },
     ],
   },
@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'old entries that have been compacted meanwhile are offered as a snapshot',
+        name: 'entries are compacted during the log read',
       },
     ],
   },
@@ -186,7 +186,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/inflight.test.ts',
-        name: 'the window of messages under way counts what is in it',
+        name: 'the window of in-flight messages reports',
       },
     ],
   },
@@ -200,7 +200,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'proposals beyond what may wait are refused, and what has no bytes is let in',
+        name: 'a leader rejects proposals beyond its limits, but exempts',
       },
     ],
   },
@@ -229,7 +229,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a refusal that cannot be true sends nothing again that matches',
+        name: 'a leader does not resend acknowledged',
       },
     ],
   },
@@ -253,7 +253,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'an entry commits only once two zones hold it',
+        name: 'with commitZones 2, an entry commits only once it is stored',
       },
     ],
   },
@@ -267,7 +267,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a peer without its past confirms no leader and commits no entry',
+        name: 'a voter that lost its disk counts for neither commits nor',
       },
     ],
   },
@@ -280,7 +280,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'a group does not sleep before every member knows what is committed',
+        name: 'a group does not hibernate until every member has the latest',
       },
     ],
   },
@@ -295,7 +295,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'an acknowledgement that comes late, or of an earlier term, takes nothing back and adds nothing',
+        name: 'a delayed or earlier-term acknowledgement',
       },
     ],
   },
@@ -313,7 +313,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/simulation/chaos.test.ts`,
-        name: 'every promise holds, and the group works again afterwards five voters',
+        name: 'with five voters',
       },
     ],
   },
@@ -350,7 +350,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a vote from before a disk was lost elects no candidate that lacks what was committed since',
+        name: 'a vote cast before a disk was lost cannot elect a candidate',
       },
     ],
   },
@@ -364,7 +364,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'committed entries are never cut back, whatever a leader claims',
+        name: 'a follower never truncates committed entries, even if a leader',
       },
     ],
   },

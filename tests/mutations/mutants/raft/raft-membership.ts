@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.readIndex = Math.max(r.readIndex, index)',
     replace: '',
     breaks: 'A read that passed before a replica knew that it was a witness waits for a snapshot.',
-    killedBy: witnesses('serves no read'),
+    killedBy: witnesses('a former witness with an empty disk serves reads'),
   },
   {
     id: 'raft-membership-witness-waits-for-no-snapshot',
@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return Number.isFinite(deliverableUpTo(r)) && isMember(r.membership, r.id)',
     replace: 'return false',
     breaks: 'A witness that a read keeps from applying requests the snapshot that it waits for.',
-    killedBy: witnesses('witness again while a read waits'),
+    killedBy: witnesses('a learner keeps applying entries if it becomes a witness'),
   },
   {
     id: 'raft-membership-witness-in-no-entry',
@@ -34,7 +34,7 @@ export const mutants: readonly Mutant[] = [
     find: '    if (leaving.some((id) => witnesses.includes(id))) appendMembership(r, r.membership)\n',
     replace: '',
     breaks: 'A founding witness that lost its disk never leads with a log without commands.',
-    killedBy: witnesses('a founding witness that lost its disk has all commands'),
+    killedBy: witnesses('a witness that lost its disk can be re-added'),
   },
   {
     id: 'raft-membership-read-before-role',
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (!knowsRole(r)) return\n',
     replace: '',
     breaks: 'A former witness answers no linearizable read from a state without commands.',
-    killedBy: witnesses('a founding witness that lost its disk answers no read'),
+    killedBy: witnesses('a former witness that lost its disk serves no read'),
   },
   {
     id: 'raft-membership-bounded-read-before-role',
@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && knowsRole(r)',
     replace: '',
     breaks: 'A former witness answers no bounded read from a state without commands.',
-    killedBy: witnesses('a founding witness that lost its disk answers no read'),
+    killedBy: witnesses('a former witness that lost its disk serves no read'),
   },
   {
     id: 'raft-membership-pair-not-stored',
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
     find: 'membership.voters.length <= 2 &&',
     replace: 'membership.voters.length === 1 &&',
     breaks: 'The last leader of an idle group that has shrunk to two leads again after a restart.',
-    killedBy: pairs('though it has written nothing since a third voter left'),
+    killedBy: pairs('in a group just reduced to two'),
   },
   {
     id: 'raft-membership-removal-stored-late',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
     find: "r.role === 'leader' && electsAlone(r)",
     replace: 'r.now < 0 && electsAlone(r)',
     breaks: 'A removed voter is not elected after the only voter has acknowledged a write.',
-    killedBy: pairs('the only voter keeps what it acknowledged'),
+    killedBy: pairs('if it lacks a later acknowledged write'),
   },
   {
     id: 'raft-membership-leaving-skips-pre-vote',
@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const alone = r.isVoter && ',
     replace: 'const alone = ',
     breaks: 'A removed voter that is cut off does not depose the leader when it returns.',
-    killedBy: pairs('a voter that left a group of two does not raise its term'),
+    killedBy: pairs('does not depose the leader on reconnecting'),
   },
   {
     id: 'raft-membership-transfer-to-witness',
@@ -84,7 +84,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A transfer to a witness is refused also during a change of members, and stops no proposals.',
     killedBy: [
-      { file: 'packages/raft/test/membership/changes.test.ts', name: 'a transfer to a witness' },
+      { file: 'packages/raft/test/membership/changes.test.ts', name: 'transfer to a witness' },
     ],
   },
   {
@@ -93,7 +93,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || leavesWitnesses(r)',
     replace: '',
     breaks: 'A leader that leaves a group with witnesses appends no command after its removal.',
-    killedBy: [{ file: 'packages/raft/test/membership/witnesses.test.ts', name: 'removes itself' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'is removing itself' },
+    ],
   },
   {
     id: 'raft-membership-witnesses-commit-removal',
@@ -102,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks: 'A voter that can lead has the whole log when the removal of a leader is committed.',
     killedBy: [
-      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'removal of their leader' },
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'by witnesses alone' },
     ],
   },
   {
@@ -112,7 +114,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (commits)',
     breaks: 'A change waits while none of its voters that can lead answers.',
     killedBy: [
-      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'only witnesses answer' },
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'only witnesses respond' },
     ],
   },
   {
@@ -122,7 +124,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A witness gets no entry that a crash of its leader can lose.',
     killedBy: [
-      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'its leader can lose' },
+      {
+        file: 'packages/raft/test/membership/witnesses.test.ts',
+        name: 'to its own disk before sending',
+      },
     ],
   },
   {
@@ -132,7 +137,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.out.send(to, {',
     breaks: 'A removed witness gets its removal after the entries before it.',
     killedBy: [
-      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'its leader can lose' },
+      {
+        file: 'packages/raft/test/membership/witnesses.test.ts',
+        name: 'to its own disk before sending',
+      },
     ],
   },
   {
@@ -141,7 +149,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.configs.hasWitness(id) || awaitsRead',
     replace: 'awaitsRead',
     breaks: 'A leader whose stalled disk keeps entries from a witness lets another voter lead.',
-    killedBy: [{ file: 'packages/raft/test/membership/witnesses.test.ts', name: 'stalled disk' }],
+    killedBy: [
+      {
+        file: 'packages/raft/test/membership/witnesses.test.ts',
+        name: 'disk stall prevents replication',
+      },
+    ],
   },
   {
     id: 'raft-membership-leaving-by-stored-commit',
@@ -151,7 +164,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A voter whose removal may not be committed campaigns, whatever commit index it has stored.',
     killedBy: [
-      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'right after it was added' },
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'newly promoted leader' },
     ],
   },
   {
@@ -162,7 +175,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'Without pre-vote, a member that does not know a leader of priority 0 stops deposing it.',
     killedBy: [
-      { file: 'packages/raft/test/election/liveness.test.ts', name: 'overtakes the term' },
+      {
+        file: 'packages/raft/test/election/liveness.test.ts',
+        name: 'without pre-vote, a voter of priority',
+      },
     ],
   },
   {
@@ -171,7 +187,7 @@ export const mutants: readonly Mutant[] = [
     find: 'lacksCommands(r) ? lastChange(r) : 0',
     replace: 'lacksCommands(r) ? Math.max(lastChange(r), r.configs.lastIndex) : 0',
     breaks: 'A change of leader does not discard the snapshot that a former witness fetches.',
-    killedBy: witnesses('while the leader changed'),
+    killedBy: witnesses('even if the leader changes'),
   },
   {
     id: 'raft-membership-lost-disk-in-no-zone',
@@ -179,7 +195,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.matchOf, storedAt)',
     replace: 'r.matchOf, (id) => Math.min(r.matchOf(id), storedAt(id)))',
     breaks: 'Writes go on after the only voter of a needed zone has lost its disk.',
-    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'only voter of a zone' }],
+    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'the only voter of a' }],
   },
   {
     id: 'raft-membership-lost-zone-not-restated',
@@ -187,7 +203,7 @@ export const mutants: readonly Mutant[] = [
     find: 'counts, answers)',
     replace: 'counts)',
     breaks: 'The only voter of a needed zone is readmitted after it has lost its disk.',
-    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'only voter of a zone' }],
+    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'the only voter of a' }],
   },
   {
     id: 'raft-membership-lost-disk-in-majority',
@@ -195,7 +211,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.matchOf, storedAt)',
     replace: 'storedAt)',
     breaks: 'A voter that lost its disk counts for no majority.',
-    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'but for no majority' }],
+    killedBy: [
+      {
+        file: `${tests}/recovery/returning.test.ts`,
+        name: 'counts towards commitZones',
+      },
+    ],
   },
   {
     id: 'raft-membership-stalled-with-lost-zone',
@@ -222,7 +243,12 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(hard.commit, state.snapshot?.index ?? 0, appliedIndex)',
     replace: 'hard.commit',
     breaks: 'The plan for a lost majority counts applied entries as committed.',
-    killedBy: [{ file: `${tests}/election/quorum-loss.test.ts`, name: 'are not undecided' }],
+    killedBy: [
+      {
+        file: `${tests}/election/quorum-loss.test.ts`,
+        name: 'forced recovery counts entries in a snapshot',
+      },
+    ],
   },
   {
     id: 'raft-membership-survivor-damaged-before-snapshot',
@@ -256,7 +282,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.commitSlack === 0 || isElectable(r, p)',
     replace: 'true',
     breaks: 'A leader does not give way to a voter that cannot be elected.',
-    killedBy: [{ file: `${tests}/membership/changes.test.ts`, name: 'makes no transfer' }],
+    killedBy: [
+      { file: `${tests}/membership/changes.test.ts`, name: 'does not transfer leadership' },
+    ],
   },
   {
     id: 'raft-membership-survivor-that-is-leaving',
@@ -280,7 +308,12 @@ export const mutants: readonly Mutant[] = [
     find: 'rank(a) - rank(b)',
     replace: '0',
     breaks: 'Of equal logs, that of a voter which stays survives.',
-    killedBy: [{ file: `${tests}/election/quorum-loss.test.ts`, name: 'loses to an equal log' }],
+    killedBy: [
+      {
+        file: `${tests}/election/quorum-loss.test.ts`,
+        name: 'forced recovery prefers a remaining voter',
+      },
+    ],
   },
   {
     id: 'raft-membership-zone-lost-during-catch-up',
@@ -299,7 +332,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.commitIndex < 0',
     breaks: 'A leader that misses a needed zone does not give way to a preferred voter.',
     killedBy: [
-      { file: `${tests}/membership/lost-zone.test.ts`, name: 'only once a needed zone is back' },
+      {
+        file: `${tests}/membership/lost-zone.test.ts`,
+        name: 'a leader transfers leadership to a higher-priority',
+      },
     ],
   },
   {
@@ -308,7 +344,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.peers.some((p) => isElectable(r, p))',
     replace: 'true',
     breaks: 'A leader begins no transfer by itself while no successor could be elected.',
-    killedBy: [{ file: `${tests}/membership/changes.test.ts`, name: 'stops no writes' }],
+    killedBy: [
+      {
+        file: `${tests}/membership/changes.test.ts`,
+        name: 'keeps accepting writes while a follower',
+      },
+    ],
   },
   {
     id: 'raft-membership-witness-relays-votes',
@@ -317,7 +358,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A voter that reaches only a witness does not keep the others from electing a leader.',
     killedBy: [
-      { file: `${tests}/membership/witness-relay.test.ts`, name: 'reaches only a witness' },
+      { file: `${tests}/membership/witness-relay.test.ts`, name: 'connected only to a witness' },
     ],
   },
   {
@@ -327,7 +368,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A witness relays votes where a candidate and its neighbours are too few to elect it.',
     killedBy: [
-      { file: `${tests}/membership/witness-relay.test.ts`, name: 'a witness of nine voters' },
+      {
+        file: `${tests}/membership/witness-relay.test.ts`,
+        name: 'a witness relays votes',
+      },
     ],
   },
   {
@@ -336,7 +380,12 @@ export const mutants: readonly Mutant[] = [
     find: 'length > 1 ? (r.relays[r.random.below(length)] as NodeId) : r.relayedBy',
     replace: 'r.relayedBy',
     breaks: 'Two voters without a quorum do not pass leadership to each other for ever.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'relay for each other' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'although two others relay',
+      },
+    ],
   },
   {
     id: 'raft-membership-relay-not-named-with-slack',
@@ -345,7 +394,12 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'With slack, two voters without a quorum do not name each other as successors for ever.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'with commitSlack' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'leadership does not alternate forever',
+      },
+    ],
   },
   {
     id: 'raft-membership-chosen-relay-forgotten',
@@ -353,7 +407,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.relayedBy = r.transfer?.to',
     replace: '',
     breaks: 'With slack, the successor is the voter that the leader chose at random.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'last relay' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'most recent vote relay' }],
   },
   {
     id: 'raft-membership-relay-of-priority-0-campaigns-once',
@@ -361,7 +415,12 @@ export const mutants: readonly Mutant[] = [
     find: ' || r.transferring',
     replace: '',
     breaks: 'A voter of priority 0 that is asked to lead can be elected by relayed votes.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'a relay of priority 0' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'a voter of priority 0 passes leadership|with commitSlack and steady writes, the group',
+      },
+    ],
   },
   {
     id: 'raft-membership-late-relays-ignored',
@@ -370,7 +429,10 @@ export const mutants: readonly Mutant[] = [
     replace: "if (m.granted && r.role.endsWith('candidate')) noteRelay(r, from)",
     breaks: 'A vote that comes after the election counts for the next choice of a relay.',
     killedBy: [
-      { file: `${tests}/election/relay-choice.test.ts`, name: 'answers only after the election' },
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'a leader elected by relayed votes can hand over to a voter',
+      },
     ],
   },
   {
@@ -379,7 +441,12 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!r.options.checkQuorum) r.relays = []',
     replace: 'r.relays = []',
     breaks: 'A voter whose votes always come after the election can be chosen to lead.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'come after the election' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'even if its messages are slow',
+      },
+    ],
   },
   {
     id: 'raft-membership-relay-needs-whole-log',
@@ -387,7 +454,12 @@ export const mutants: readonly Mutant[] = [
     find: '(hasWaited ? r.termStart : least)',
     replace: 'least',
     breaks: 'With slack, a leader names its relay as the successor under steady writes too.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'under steady writes' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'with commitSlack and steady writes, the group',
+      },
+    ],
   },
   {
     id: 'raft-membership-relays-kept-without-check-quorum',
@@ -404,7 +476,12 @@ export const mutants: readonly Mutant[] = [
     find: '  r.relays = []\n',
     replace: '',
     breaks: 'Voters that answered before the last choice of a relay do not count for the next.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'before its last choice' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'has responded since the last handover',
+      },
+    ],
   },
   {
     id: 'raft-membership-fetch-replaced-by-every-leader',
@@ -412,7 +489,12 @@ export const mutants: readonly Mutant[] = [
     find: ' || fetch.declinedIn !== r.term',
     replace: '',
     breaks: 'Leaders without a quorum do not keep the voter that has one from getting a snapshot.',
-    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'gets a snapshot' }],
+    killedBy: [
+      {
+        file: `${tests}/election/relay-choice.test.ts`,
+        name: 'leaders change during its snapshot fetch',
+      },
+    ],
   },
   {
     id: 'raft-membership-fetch-replaced-by-no-leader',
@@ -420,7 +502,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.fetch = { ...fetch, declinedIn: r.term }',
     replace: '',
     breaks: 'A leader that stays replaces the fetch from a former one, which may be down.',
-    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'being fetched is not given up' }],
+    killedBy: [
+      {
+        file: `${tests}/edges/edges.test.ts`,
+        name: 'a follower continues its snapshot fetch when the same leader',
+      },
+    ],
   },
   {
     id: 'raft-membership-zones-of-the-caller',
@@ -437,7 +524,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'm.hibernate',
     breaks: 'A read at a follower has a lost leader replaced, also right before hibernation.',
     killedBy: [
-      { file: `${tests}/replication/sleeping.test.ts`, name: 'whose read waits stays awake' },
+      {
+        file: `${tests}/replication/sleeping.test.ts`,
+        name: 'a follower with a pending read does not hibernate, so',
+      },
     ],
   },
   {
@@ -448,7 +538,10 @@ export const mutants: readonly Mutant[] = [
       '  if (r.contacts.length > 0) return true\n  if (r.leader !== undefined) return false\n',
     breaks: 'A request at a replica that cannot campaign has a lost leader replaced.',
     killedBy: [
-      { file: `${tests}/replication/sleeping.test.ts`, name: 'a read at a learner has the lost' },
+      {
+        file: `${tests}/replication/sleeping.test.ts`,
+        name: 'a read at a learner triggers an election if the leader crashed',
+      },
     ],
   },
   {
@@ -458,7 +551,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A learner behind a slow line gets each command once.',
     killedBy: [
-      { file: `${tests}/replication/slow-line.test.ts`, name: 'misses heartbeats behind entries' },
+      {
+        file: `${tests}/replication/slow-line.test.ts`,
+        name: 'whose heartbeats queue behind entries on a slow',
+      },
     ],
   },
   {
@@ -484,7 +580,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.reads.size === 0',
     breaks: 'A refill in an idle group is not rejected while the leader lives.',
     killedBy: [
-      { file: `${tests}/replication/sleeping.test.ts`, name: 'a refill whose long fetch fails' },
+      {
+        file: `${tests}/replication/sleeping.test.ts`,
+        name: 'a state transfer in an idle group is retried after a long',
+      },
     ],
   },
   {
@@ -502,7 +601,10 @@ export const mutants: readonly Mutant[] = [
     ],
     breaks: 'A leader that was replaced while it slept votes for a member that was added since.',
     killedBy: [
-      { file: `${tests}/replication/sleeping.test.ts`, name: 'a candidate that it does not know' },
+      {
+        file: `${tests}/replication/sleeping.test.ts`,
+        name: 'a leader that was deposed during hibernation wakes for a vote',
+      },
     ],
   },
 ]

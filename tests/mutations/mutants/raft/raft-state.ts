@@ -16,7 +16,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'a state that is ahead of a damaged log is not set back by a snapshot of less',
+        name: 'a state machine that is ahead',
       },
     ],
   },
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
+        name: 'installing a snapshot that conflicts with the log removes both',
       },
     ],
   },
@@ -44,7 +44,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
+        name: 'installing a snapshot that conflicts with the log removes both',
       },
     ],
   },
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
+        name: 'installing a snapshot that conflicts with the log removes both',
       },
     ],
   },
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'while it waits nothing is applied, and no snapshot of the old state is taken',
+        name: 'a follower that waits for a state transfer applies no entries',
       },
     ],
   },
@@ -93,7 +93,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
+        name: 'installing a snapshot that conflicts with the log removes both',
       },
     ],
   },
@@ -106,7 +106,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a fetched snapshot that entries have overtaken is left alone',
+        name: 'a follower discards a fetched snapshot if its commit index has',
       },
     ],
   },
@@ -119,7 +119,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: `a snapshot older than the newest, or of what is not applied, is not made the group's`,
+        name: 'a replica does not store a snapshot that is outdated',
       },
     ],
   },
@@ -132,7 +132,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a snapshot being fetched is not given up for a newer one of the same leader',
+        name: 'a follower continues its snapshot fetch when the same leader',
       },
     ],
   },
@@ -145,7 +145,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a snapshot being fetched is not given up for a newer one of the same leader',
+        name: 'a follower continues its snapshot fetch when the same leader',
       },
     ],
   },
@@ -158,7 +158,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a founder with nothing is told who the members are, however much is written meanwhile',
+        name: 'voter that lost its disk learns the membership during writes',
       },
     ],
   },
@@ -171,7 +171,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a snapshot never replaces a newer one',
+        name: 'a snapshot never replaces a newer',
       },
     ],
   },
@@ -184,7 +184,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'leaders, witnesses and those that wait already are refused',
+        name: 'a state transfer is refused on a leader, on a witness',
       },
     ],
   },
@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'while it waits nothing is applied, and no snapshot of the old state is taken',
+        name: 'a follower that waits for a state transfer applies no entries',
       },
     ],
   },
@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'a leader offers what it has, has a snapshot taken, or appends what one can stand behind',
+        name: 'a leader answers a state transfer request with a newer',
       },
     ],
   },
@@ -237,7 +237,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'leaders, witnesses and those that wait already are refused',
+        name: 'a state transfer is refused on a leader, on a witness',
       },
     ],
   },
@@ -251,7 +251,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'a replica that waits to be refilled does not come to lead, and gives up without a leader',
+        name: 'a follower that waits for a state transfer does not campaign',
       },
     ],
   },
@@ -264,7 +264,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'a replica that waits to be refilled does not come to lead, and gives up without a leader',
+        name: 'a follower that waits for a state transfer does not campaign',
       },
     ],
   },
@@ -277,7 +277,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'leaders, witnesses and those that wait already are refused',
+        name: 'a state transfer is refused on a leader, on a witness',
       },
     ],
   },
@@ -290,7 +290,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/refills.test.ts`,
-        name: 'while it waits nothing is applied, and no snapshot of the old state is taken',
+        name: 'a follower that waits for a state transfer applies no entries',
       },
     ],
   },
@@ -303,7 +303,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
+        name: 'a voter with damaged entries refuses to vote for a candidate',
       },
     ],
   },
@@ -316,7 +316,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
+        name: 'a voter with damaged entries refuses to vote for a candidate',
       },
     ],
   },
@@ -329,7 +329,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'damage before the snapshot costs nothing',
+        name: 'when the damaged range',
       },
     ],
   },
@@ -342,7 +342,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'damage after it, or across its end, is refilled, and what was there counts as acknowledged after',
+        name: 'a shorter log if the damage is after',
       },
     ],
   },
@@ -355,7 +355,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'a conflict before the damage is cut back, and the damage with it',
+        name: 'a conflicting append also truncates',
       },
     ],
   },
@@ -368,7 +368,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'where the last entry itself is damaged, its term is taken to be the latest seen',
+        name: 'a voter whose last entry is damaged refuses to vote',
       },
     ],
   },
@@ -388,7 +388,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a follower that does not know all that is committed does not sleep',
+        name: 'a follower does not hibernate until',
       },
     ],
   },
@@ -401,7 +401,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/replication/sleeping.test.ts`,
-        name: 'a learner that starts again in a group that sleeps finds its leader',
+        name: 'a learner that restarts in a hibernating group finds',
       },
     ],
   },
@@ -415,7 +415,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/replication/sleeping.test.ts`,
-        name: 'a learner that starts again when the leader of a sleeping group has died has one elected',
+        name: 'a restarted learner triggers an election if the leader crashed',
       },
     ],
   },
@@ -428,7 +428,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'an entry commits only once two zones hold it',
+        name: 'with commitZones 2, an entry commits only once it is stored',
       },
     ],
   },
@@ -442,7 +442,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that has nothing and was fed by a leader of before does not take it for committed',
+        name: 'a replica that lost its disk does not commit entries',
       },
     ],
   },
@@ -455,7 +455,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that loses its disk twice is not readmitted as its incarnation in between',
+        name: 'ignores the delayed readmission',
       },
     ],
   },
@@ -468,7 +468,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that loses its disk twice counts again, under the same leader',
+        name: 'a replica that loses its disk twice is readmitted by the same',
       },
     ],
   },
@@ -482,7 +482,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'what was acknowledged before it was readmitted commits as soon as that counts',
+        name: 'acknowledgement starts to count',
       },
     ],
   },
@@ -495,7 +495,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a message of the last term there is leaves room to campaign in',
+        name: 'a replica ignores a message with the maximum',
       },
     ],
   },
@@ -509,7 +509,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a replica that is no voter is not counted, nor kept',
+        name: 'a candidate neither counts nor stores',
       },
     ],
   },
@@ -522,7 +522,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/election/connectivity.test.ts`,
-        name: 'a leader that gets no answers from another zone transfers leadership',
+        name: 'a leader that gets no responses from a required zone transfers',
       },
     ],
   },
@@ -535,7 +535,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/election/connectivity.test.ts`,
-        name: 'a leader stays while a zone is down, and its followers stop probing once it is back',
+        name: 'a leader keeps leading while a required zone is down',
       },
     ],
   },
@@ -545,7 +545,12 @@ export const mutants: readonly Mutant[] = [
     find: 'r.now >= read.sentAt + retryMs(r)',
     replace: 'r.now - read.sentAt >= retryMs(r)',
     breaks: 'A forwarded read is sent again at the tick that was requested for it.',
-    killedBy: [{ file: 'packages/core/test/pending-reads.test.ts', name: 'time is rounded' }],
+    killedBy: [
+      {
+        file: 'packages/core/test/pending-reads.test.ts',
+        name: 'a forwarded read is retried at its scheduled',
+      },
+    ],
   },
 ]
 

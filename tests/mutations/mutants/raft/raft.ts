@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'one change of membership runs at a time, from appended to committed',
+        name: 'a leader rejects a membership change until the previous one',
       },
     ],
   },
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return Math.max(majority(voters), voters + 1 - commitQuorum(voters, options))',
     replace: 'return Math.max(1, voters + 1 - commitQuorum(voters, options) - 1)',
     breaks: 'Every quorum that elects meets every quorum that commits.',
-    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'one voter counts once' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'repeated vote responses' }],
   },
   {
     id: 'raft-election-slack-unpaid',
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'flexible quorums commit with fewer and elect with more',
+        name: 'with commitSlack 1, five voters need two to commit and four',
       },
     ],
   },
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'where the last entry itself is damaged, its term is taken to be the latest seen',
+        name: 'a voter whose last entry is damaged refuses to vote',
       },
     ],
   },
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return lastTerm > thanTerm || (lastTerm === thanTerm && lastIndex >= thanIndex)',
     replace: 'return lastTerm > thanTerm || (lastTerm === thanTerm && lastIndex > thanIndex)',
     breaks: 'Equal logs may elect each other.',
-    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'one voter counts once' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'repeated vote responses' }],
   },
   {
     id: 'raft-log-not-compared',
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'where the last entry itself is damaged, its term is taken to be the latest seen',
+        name: 'a voter whose last entry is damaged refuses to vote',
       },
     ],
   },
@@ -116,7 +116,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/returning.test.ts`,
-        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
+        name: 'never votes in a term in which it may already have voted',
       },
     ],
   },
@@ -132,7 +132,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
+        name: 'a voter with damaged entries refuses to vote for a candidate',
       },
     ],
   },
@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/recovery/damage.test.ts`,
-        name: 'damage before the snapshot costs nothing',
+        name: 'when the damaged range',
       },
     ],
   },
@@ -187,7 +187,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'elected by others before its own vote is durable, it waits for its disk',
+        name: 'a candidate with enough votes becomes leader only once its own',
       },
     ],
   },
@@ -197,7 +197,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!r.votes.has(m.voter)) r.votes.set(m.voter, m.granted)',
     replace: 'r.votes.set(m.voter, m.granted)',
     breaks: 'A voter counts once, as it answered first.',
-    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'one voter counts once' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'repeated vote responses' }],
   },
   {
     id: 'raft-vote-counted-for-relay',
@@ -216,7 +216,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a refused pre-vote brings the later term',
+        name: 'a candidate adopts the later term',
       },
     ],
   },
@@ -279,7 +279,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'asked to campaign while it may not, a replica stays where it is',
+        name: 'a learner ignores a timeoutNow message and does not campaign',
       },
     ],
   },
@@ -325,7 +325,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a promise that the disk does not remember yet does not leave',
+        name: 'a follower holds back its heartbeat',
       },
     ],
   },
@@ -338,7 +338,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'a replica that is the only voter elects itself at once only where that is committed',
+        name: 'a sole voter campaigns immediately',
       },
     ],
   },
@@ -351,7 +351,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
+        name: 'a voter with damaged entries refuses to vote for a candidate',
       },
     ],
   },
@@ -376,7 +376,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'an acknowledgement of more than there is, or of a message never sent, is ignored',
+        name: 'a leader ignores an acknowledgement from a non-member, or',
       },
     ],
   },
@@ -397,7 +397,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/replication/sleeping.test.ts`,
-        name: 'a leader whose every tick is late steps down once no peer answers',
+        name: 'a leader whose timers always fire late steps down if no peer',
       },
     ],
   },
@@ -420,7 +420,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'an older term is older, however large terms are',
+        name: 'a heartbeat from an older term',
       },
     ],
   },
@@ -435,7 +435,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: `old entries that arrive after the leadership they were read for are dropped`,
+        name: 'a leader that steps down during a log read',
       },
     ],
   },
@@ -448,7 +448,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'an acknowledgement that comes late, or of an earlier term, takes nothing back and adds nothing',
+        name: 'a delayed or earlier-term acknowledgement',
       },
     ],
   },
@@ -476,7 +476,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'an older term is older, however large terms are',
+        name: 'a heartbeat from an older term',
       },
     ],
   },
@@ -489,7 +489,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges/edges.test.ts`,
-        name: 'a second leader of one term is not believed, nor a message from itself',
+        name: 'a replica ignores appends from itself and from a second leader',
       },
     ],
   },
@@ -502,7 +502,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/election/connectivity.test.ts`,
-        name: 'a leader that loses its quorum names as its heir whom it hears',
+        name: 'a leader that loses its quorum transfers leadership',
       },
     ],
   },
@@ -547,7 +547,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/known-bugs.test.ts`,
-        name: 'only who asks by itself is reported to lack a leader',
+        name: 'a follower reports a member as leaderless',
       },
     ],
   },
@@ -573,7 +573,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios/scenarios.test.ts`,
-        name: 'leadership moves to the voter of highest priority, and stays',
+        name: 'leadership moves to the voter with the highest priority',
       },
     ],
   },

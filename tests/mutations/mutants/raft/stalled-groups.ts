@@ -38,7 +38,10 @@ export const mutants: readonly Mutant[] = [
       'r.durableSeq < r.voteSeq && r.membership.voters.length === 1) resetElectionDeadline(r)',
     breaks: 'A candidate whose disk stores no vote does not depose one leader after another.',
     killedBy: [
-      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'deposes no successor' },
+      {
+        file: 'packages/raft/test/recovery/stalled-disk.test.ts',
+        name: 'a former leader whose stalled disk',
+      },
     ],
   },
   {
@@ -48,7 +51,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (r.now < 0 && !knowsRole(r)) return false',
     breaks: 'A replica that knows no members takes no candidate for a removed one.',
     killedBy: [
-      { file: 'packages/raft/test/membership/pairs.test.ts', name: 'after it has lost an entry' },
+      {
+        file: 'packages/raft/test/membership/pairs.test.ts',
+        name: 'in a group of two, a restarted leader is re-elected even',
+      },
     ],
   },
   {
@@ -58,7 +64,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (r.now < 0 && staysLastLeader(r, m)) return false',
     breaks: 'The last leader of two stays that beside a removed voter.',
     killedBy: [
-      { file: 'packages/raft/test/membership/pairs.test.ts', name: 'no vote to a removed voter' },
+      {
+        file: 'packages/raft/test/membership/pairs.test.ts',
+        name: 'in a group of two, a restarted leader does not vote',
+      },
     ],
   },
   {
@@ -68,7 +77,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'm.transfer && isRemovedCandidate(r, m)',
     breaks: 'A removed replica without pre-vote prevents no election.',
     killedBy: [
-      { file: 'packages/raft/test/scenarios/scenarios.test.ts', name: 'a removed voter without' },
+      {
+        file: 'packages/raft/test/scenarios/scenarios.test.ts',
+        name: 'without pre-vote, a removed voter that keeps campaigning does',
+      },
     ],
   },
   {
@@ -78,7 +90,12 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.failedElections < 0',
     breaks:
       'Without pre-vote, a draining voter leads where no other can, also beside a removed one.',
-    killedBy: [{ file: 'packages/raft/test/election/removed-candidate.test.ts', name: 'outruns' }],
+    killedBy: [
+      {
+        file: 'packages/raft/test/election/removed-candidate.test.ts',
+        name: 'a voter that is told to avoid leading is elected although',
+      },
+    ],
   },
   {
     id: 'stalled-groups-draining-removed-races',
@@ -87,7 +104,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.failedElections >= 0',
     breaks: 'Without pre-vote, a removed replica that drains campaigns less often than the voters.',
     killedBy: [
-      { file: 'packages/raft/test/election/removed-candidate.test.ts', name: 'stays slow' },
+      {
+        file: 'packages/raft/test/election/removed-candidate.test.ts',
+        name: 'a removed voter that is told to avoid leading campaigns rarely',
+      },
     ],
   },
   {
@@ -96,7 +116,12 @@ export const mutants: readonly Mutant[] = [
     find: 'else noteFailedElection(r)',
     replace: '',
     breaks: 'Without pre-vote, refused votes end the longer wait of a voter that should not lead.',
-    killedBy: [{ file: 'packages/raft/test/election/removed-candidate.test.ts', name: 'outruns' }],
+    killedBy: [
+      {
+        file: 'packages/raft/test/election/removed-candidate.test.ts',
+        name: 'a voter that is told to avoid leading is elected although',
+      },
+    ],
   },
   {
     id: 'stalled-groups-votes-in-vain-for-ever',
@@ -104,7 +129,12 @@ export const mutants: readonly Mutant[] = [
     find: 'noteFailedElection(r)',
     replace: '',
     breaks: 'Without pre-vote, a voter that should not lead outruns a candidate that cannot win.',
-    killedBy: [{ file: 'packages/raft/test/election/hopeless-candidate.test.ts', name: 'outruns' }],
+    killedBy: [
+      {
+        file: 'packages/raft/test/election/hopeless-candidate.test.ts',
+        name: 'is elected although a candidate that cannot',
+      },
+    ],
   },
   {
     id: 'stalled-groups-setbacks-of-willing-voter',

@@ -9,7 +9,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A read during a state transfer waits no longer than for the entry of its snapshot.',
     killedBy: [
-      { file: 'packages/paxos/test/recovery/idle-refill.test.ts', name: 'waits for no repetition' },
+      { file: 'packages/paxos/test/recovery/idle-refill.test.ts', name: 'a read in mode' },
     ],
   },
   {

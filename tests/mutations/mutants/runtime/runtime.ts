@@ -12,7 +12,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/core/test/entries.test.ts',
-        name: 'hold no more memory than twice their own',
+        name: 'retain at most twice their own',
       },
     ],
   },

@@ -4,7 +4,10 @@ import type { Mutant } from '../../src/mutant.ts'
 const storage = 'packages/storage-fs/src'
 const logs = ['packages/storage-fs/test/log/rewritten-log.test.ts']
 const traceless = [
-  { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'without a trace' },
+  {
+    file: 'packages/storage-fs/test/repair/salvage.test.ts',
+    name: 'a salvage of a store with missing frames',
+  },
 ]
 const hosts = (name: string) => [
   { file: 'tests/integration/test/recovery/repaired-store.test.ts', name },
@@ -107,7 +110,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.epochs.reset(index - 1, 0)\n      this.first = index',
     breaks: 'A start applies a compaction that ends before the first entry of the oldest segment.',
     killedBy: [
-      { file: 'packages/storage-fs/test/recovery/replay.test.ts', name: 'installs a snapshot' },
+      {
+        file: 'packages/storage-fs/test/recovery/replay.test.ts',
+        name: 'recovery replays the installation',
+      },
     ],
   },
   {
@@ -117,7 +123,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'isSealed ?? (wasSealed && false)',
     breaks: 'A salvage reports a last segment of which neither the header nor a frame is left.',
     killedBy: [
-      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'is uncertain of a group' },
+      {
+        file: 'packages/storage-fs/test/repair/salvage.test.ts',
+        name: 'reports a group as uncertain if its last',
+      },
     ],
   },
   {
@@ -127,7 +136,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A storage that fails to seal a segment closes the file of the next one.',
     killedBy: [
-      { file: 'packages/storage-fs/test/faults/faults.test.ts', name: 'cannot be sealed' },
+      {
+        file: 'packages/storage-fs/test/faults/faults.test.ts',
+        name: 'a storage closes all its files',
+      },
     ],
   },
   {
@@ -137,7 +149,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A salvage takes the position of a segment without a header from its first frame.',
     killedBy: [
-      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'finds the lost end' },
+      {
+        file: 'packages/storage-fs/test/repair/salvage.test.ts',
+        name: 'the last segment has lost its end',
+      },
     ],
   },
   {
@@ -147,7 +162,10 @@ export const mutants: readonly Mutant[] = [
     replace: '(frame.flags & FLAG_SEAL) < 0',
     breaks: 'A salvage takes the position of a segment without a header from the seal before it.',
     killedBy: [
-      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'finds the lost end' },
+      {
+        file: 'packages/storage-fs/test/repair/salvage.test.ts',
+        name: 'the last segment has lost its end',
+      },
     ],
   },
   {
@@ -183,7 +201,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks: 'A salvage is uncertain of every group where the position of a segment is an estimate.',
     killedBy: [
-      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'finds the lost end' },
+      {
+        file: 'packages/storage-fs/test/repair/salvage.test.ts',
+        name: 'the last segment has lost its end',
+      },
     ],
   },
   {
@@ -195,7 +216,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/repair/salvage.test.ts',
-        name: 'keeps a vote that is newer',
+        name: 'newer vote, cast',
       },
     ],
   },

@@ -36,9 +36,7 @@ export const mutants: readonly Mutant[] = [
     find: '      if (!isRefused(error)) throw error\n',
     replace: '      throw error\n',
     breaks: 'An old part of the log that cannot be removed does not end the storage.',
-    killedBy: [
-      { file: `${tests}/space/collection.test.ts`, name: 'cannot be changed nor removed' },
-    ],
+    killedBy: [{ file: `${tests}/space/collection.test.ts`, name: 'an immutable segment' }],
   },
   {
     id: 'storage-faults-immutable-segment-ends-start',
@@ -46,9 +44,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isLast || !isRefused(error)) throw error',
     replace: 'throw error',
     breaks: 'A host starts with a finished part of the log that is immutable.',
-    killedBy: [
-      { file: `${tests}/space/collection.test.ts`, name: 'cannot be changed nor removed' },
-    ],
+    killedBy: [{ file: `${tests}/space/collection.test.ts`, name: 'an immutable segment' }],
   },
   {
     id: 'storage-faults-salvage-forgets-snapshot',
@@ -56,7 +52,9 @@ export const mutants: readonly Mutant[] = [
     find: '    findSnapshots(fs, directory, segments, scan)\n',
     replace: '',
     breaks: 'What is salvaged opens where any sound snapshot is left that the log reaches back to.',
-    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'lets a salvage find' }],
+    killedBy: [
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'leaves a salvageable store' },
+    ],
   },
   {
     id: 'storage-faults-moved-whole-or-not',
@@ -152,7 +150,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.collection = new',
     replace: '    Object.assign(this.acknowledger, { room: this.room })\n    this.collection = new',
     breaks: 'A group that is opened again knows of every write that is acknowledged.',
-    killedBy: [{ file: reopened, name: 'while a vote waited' }],
+    killedBy: [{ file: reopened, name: 'while a meta file update' }],
   },
   {
     id: 'storage-faults-closed-and-still-queued',
@@ -160,7 +158,7 @@ export const mutants: readonly Mutant[] = [
     find: '          journal.withdraw(new Set(this.#pending))\n',
     replace: '',
     breaks: 'A write that waits for room is not acknowledged after its group was opened again.',
-    killedBy: [{ file: reopened, name: 'while old segments' }],
+    killedBy: [{ file: reopened, name: 'acknowledged while garbage collection' }],
   },
   {
     id: 'storage-faults-salvage-not-resumed',
@@ -217,7 +215,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return type === TYPE_SNAPSHOT_LOST && !groups.byNumber.has(group)',
     replace: 'return type === TYPE_SNAPSHOT_LOST && group < 0 && !groups.byNumber.has(group)',
     breaks: 'A log opens in which a group was dropped while its snapshot was found damaged.',
-    killedBy: [{ file: dropped, name: 'skips such a record' }],
+    killedBy: [{ file: dropped, name: 'recovery ignores a lost-snapshot record' }],
   },
   {
     id: 'storage-faults-record-after-drop',
@@ -225,7 +223,7 @@ export const mutants: readonly Mutant[] = [
     find: '      isDropped: (group) => this.#dropping.has(group),\n',
     replace: '      isDropped: () => false,\n',
     breaks: 'No record of a group follows the one that drops it.',
-    killedBy: [{ file: dropped, name: 'writes no record of a group' }],
+    killedBy: [{ file: dropped, name: 'writes no record for a dropped group' }],
   },
   {
     id: 'storage-faults-snapshot-header-without-reserve',
@@ -249,7 +247,7 @@ export const mutants: readonly Mutant[] = [
     find: '    } finally {\n      closeQuietly(this.#file)\n    }\n',
     replace: '      return\n    }\n    closeQuietly(this.#file)\n',
     breaks: 'A transfer that is put aside on a full disk leaves no file open.',
-    killedBy: [{ file: snapshots, name: 'a suspended transfer' }],
+    killedBy: [{ file: snapshots, name: 'a suspended snapshot transfer whose data' }],
   },
   {
     id: 'storage-faults-checksum-ahead-of-offset',
@@ -289,7 +287,7 @@ export const mutants: readonly Mutant[] = [
     find: '(seq) => seq === undefined || folder === log',
     replace: '() => true',
     breaks: 'A salvage can be made again however often it was interrupted.',
-    killedBy: [{ file: salvage, name: 'however often' }],
+    killedBy: [{ file: salvage, name: 'a salvage that was interrupted twice' }],
   },
   {
     id: 'storage-faults-garbage-fills-the-disk',
@@ -297,7 +295,7 @@ export const mutants: readonly Mutant[] = [
     find: 'refused !== undefined && (await this.collection.freeSegment())',
     replace: 'refused !== undefined && this.segments.length === 0',
     breaks: 'On a full disk a segment that is not needed makes room for the next.',
-    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'has room again' }],
+    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'on a full disk accepts writes' }],
   },
   {
     id: 'storage-faults-no-room-to-compact',
@@ -305,7 +303,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const mayBeLast = !this.#spares.isReady',
     replace: 'const mayBeLast = !this.#spares',
     breaks: 'On a full disk the log can still be compacted.',
-    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'has room again' }],
+    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'on a full disk accepts writes' }],
   },
   {
     id: 'storage-faults-segments-without-end',
@@ -313,7 +311,9 @@ export const mutants: readonly Mutant[] = [
     find: 'isKept && !this.#hasRotatedForWrite',
     replace: 'isKept',
     breaks: 'A large entry is written where the disk has room for its segment and for no other.',
-    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'also behind moved records' }],
+    killedBy: [
+      { file: `${tests}/space/space.test.ts`, name: 'accepts an entry into a new segment' },
+    ],
   },
   {
     id: 'storage-faults-always-locked',
@@ -321,7 +321,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!lock || !isUsed)',
     replace: 'if (!isUsed)',
     breaks: 'A store can be checked where no lock can be taken.',
-    killedBy: [{ file: `${tests}/repair/inspect.test.ts`, name: 'takes no lock' }],
+    killedBy: [
+      { file: `${tests}/repair/inspect.test.ts`, name: 'the verify, dump, salvage and repair' },
+    ],
   },
   {
     id: 'storage-faults-salvage-tells-state-once',
@@ -380,7 +382,10 @@ export const mutants: readonly Mutant[] = [
     replace: '[unfinished]',
     breaks: 'A reserve on the disk is given up when the disk is full.',
     killedBy: [
-      { file: `${tests}/space/unfinished-files.test.ts`, name: 'leaves no ballast behind' },
+      {
+        file: `${tests}/space/unfinished-files.test.ts`,
+        name: 'if the directory sync fails after the ballast',
+      },
     ],
   },
   {
@@ -389,7 +394,7 @@ export const mutants: readonly Mutant[] = [
     find: 'closeQuietly(this.#file)',
     replace: 'this.#file.close()',
     breaks: 'A segment that the scrubber cannot close does not end the process.',
-    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'after a failed close: seg' }],
+    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'fails to close a .seg' }],
   },
   {
     id: 'storage-faults-scrubber-fails-at-close-of-a-snapshot',
@@ -397,7 +402,7 @@ export const mutants: readonly Mutant[] = [
     find: 'close: () => closeQuietly(file)',
     replace: 'close: () => file.close()',
     breaks: 'A snapshot that the scrubber cannot close does not end the process.',
-    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'after a failed close: snap' }],
+    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'fails to close a .snap' }],
   },
   {
     id: 'storage-faults-transfer-resumed-after-failed-sync',
@@ -418,7 +423,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/snapshots/snapshots-set-aside.test.ts`,
-        name: 'brings a sound snapshot back',
+        name: 'recovery restores an intact snapshot',
       },
     ],
   },
@@ -428,7 +433,12 @@ export const mutants: readonly Mutant[] = [
     find: ' && !this.#isLeft) return false',
     replace: ') return false',
     breaks: 'A reserve that could not be removed once is given up at the next attempt.',
-    killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'at the next attempt' }],
+    killedBy: [
+      {
+        file: `${tests}/space/unfinished-files.test.ts`,
+        name: 'a failed deletion of the ballast',
+      },
+    ],
   },
   {
     id: 'storage-faults-step-skipped-without-a-descriptor',
@@ -436,7 +446,7 @@ export const mutants: readonly Mutant[] = [
     find: 'ops.slice(from)',
     replace: 'ops.slice(from === 0 ? 0 : -1)',
     breaks: 'A segment has its header and its name before a write to it is acknowledged.',
-    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'skips no step' }],
+    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'keeps the log intact' }],
   },
   {
     id: 'storage-faults-sync-repeated-without-a-descriptor',
@@ -444,7 +454,7 @@ export const mutants: readonly Mutant[] = [
     find: " || step === 'datasync'",
     replace: '',
     breaks: 'A failed sync of a new segment is not repeated.',
-    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'skips no step' }],
+    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'keeps the log intact' }],
   },
   {
     id: 'storage-faults-segment-unlinked-twice',
@@ -461,7 +471,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'fs.rename(sound, path)',
     breaks: 'A host with a snapshot that was set aside starts on a full disk, with its reserve.',
     killedBy: [
-      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'no space for the rename' },
+      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'even if the rename needs' },
     ],
   },
   {
@@ -474,7 +484,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/snapshots/snapshots-set-aside.test.ts`,
-        name: 'before the newest is set aside',
+        name: 'the fallback of an intact snapshot',
       },
     ],
   },
@@ -484,7 +494,12 @@ export const mutants: readonly Mutant[] = [
     find: 'atOnce(soundSetAsidePath(fs, directory, owner, meta)) !== undefined',
     replace: 'false',
     breaks: 'A check reports no damage for a snapshot that a start brings back.',
-    killedBy: [{ file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'as a start does' }],
+    killedBy: [
+      {
+        file: `${tests}/snapshots/snapshots-set-aside.test.ts`,
+        name: 'accepts an intact snapshot',
+      },
+    ],
   },
   {
     id: 'storage-faults-brought-back-stays-lost',
@@ -493,7 +508,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A snapshot that was brought back becomes the fallback of the next one.',
     killedBy: [
-      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'fallback of the next one' },
+      {
+        file: `${tests}/snapshots/snapshots-set-aside.test.ts`,
+        name: 'becomes the fallback of the next',
+      },
     ],
   },
   {
@@ -510,7 +528,9 @@ export const mutants: readonly Mutant[] = [
     find: '    journal.started()\n',
     replace: '',
     breaks: 'No part of a batch that was refused returns after a crash.',
-    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'refuses no write' }],
+    killedBy: [
+      { file: `${tests}/space/start-without-room.test.ts`, name: 'a write that fails with ENOSPC' },
+    ],
   },
   {
     id: 'storage-faults-header-without-ballast',
@@ -534,7 +554,7 @@ export const mutants: readonly Mutant[] = [
     find: "    if (this.#status === 'opening') this.#journal?.room.close()\n",
     replace: '',
     breaks: 'A close ends the wait of a start for a file descriptor.',
-    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'closes while' }],
+    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'is called while' }],
   },
   {
     id: 'storage-faults-start-waits-after-close',
@@ -542,7 +562,7 @@ export const mutants: readonly Mutant[] = [
     find: "    if (this.#status === 'closing') journal.room.close()\n",
     replace: '',
     breaks: 'A start that is being closed waits for no file descriptor.',
-    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'closes before' }],
+    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'is called before' }],
   },
   {
     id: 'storage-faults-close-takes-other-slot',
@@ -561,7 +581,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/faults/failing-calls.test.ts`,
-        name: 'ENOSPC.*, 1 in',
+        name: 'single .* ENOSPC',
         env: { FAILING_EVERY: '4' },
       },
     ],

@@ -20,7 +20,7 @@ export const mutants: readonly Mutant[] = [
     find: '    for (const number of numbers)\n      if (await isAnswered(join(short, nameOf(number)))) return undefined\n',
     replace: '',
     breaks: 'A process takes the lock only from one that has ended.',
-    killedBy: [{ file: lock, name: 'the socket in the directory' }],
+    killedBy: [{ file: lock, name: 'the lock socket in the data' }],
   },
   {
     id: 'storage-lock-copied-socket',
@@ -44,7 +44,7 @@ export const mutants: readonly Mutant[] = [
     find: "    if (['EINVAL', 'EROFS'].includes(systemCode(error))) return\n",
     replace: '',
     breaks: 'A data directory may be mounted below a file system that has no sync.',
-    killedBy: [{ file: platforms, name: 'that has no sync' }],
+    killedBy: [{ file: platforms, name: 'does not support sync' }],
   },
   {
     id: 'storage-lock-space-in-transfers',
@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && mayBeSocket(path)',
     replace: '',
     breaks: 'A directory that another user has closed can be opened.',
-    killedBy: [{ file: lock, name: 'a plain file as a dead socket' }],
+    killedBy: [{ file: lock, name: 'plain file in place of a lock' }],
   },
   {
     id: 'storage-lock-socket-of-root',
@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     find: '0o666',
     replace: '0o600',
     breaks: 'A directory that root used can be opened after a kill.',
-    killedBy: [{ file: lock, name: 'that the owner can open' }],
+    killedBy: [{ file: lock, name: 'accessible to that user' }],
   },
   {
     id: 'storage-lock-file-of-root',
@@ -76,7 +76,7 @@ export const mutants: readonly Mutant[] = [
     find: '  giveToOwner(fd, path)\n  const status',
     replace: '  const status',
     breaks: 'A directory that root used can be opened by its owner.',
-    killedBy: [{ file: lock, name: 'that the owner can open' }],
+    killedBy: [{ file: lock, name: 'accessible to that user' }],
   },
   {
     id: 'storage-lock-after-recovery',
@@ -152,6 +152,6 @@ export const mutants: readonly Mutant[] = [
     find: "    if (systemCode(error) === 'ENOENT') return false\n",
     replace: '',
     breaks: 'A process that loses the race for a directory learns that another one has it.',
-    killedBy: [{ file: lock, name: 'before it listened' }],
+    killedBy: [{ file: lock, name: 'is refused without an error if the lock' }],
   },
 ]

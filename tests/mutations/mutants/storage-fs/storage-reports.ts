@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     find: 'append.slice(first - start, until - start + 1)',
     replace: 'append.slice(first - start, last - start + 1)',
     breaks: 'A read returns no entry that a later pending batch has replaced.',
-    killedBy: [{ file: `${tests}/log/running.test.ts`, name: 'sees pending batches' }],
+    killedBy: [{ file: `${tests}/log/running.test.ts`, name: 'returns pending entries' }],
   },
   {
     id: 'storage-reports-one-epoch-for-lost-entries',
@@ -51,7 +51,12 @@ export const mutants: readonly Mutant[] = [
     find: '[...this.#finished, ...named]',
     replace: '[...this.#finished, ...named.slice(0, 0)]',
     breaks: 'The file of a snapshot stays while a pending batch names it.',
-    killedBy: [{ file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'names a second time' }],
+    killedBy: [
+      {
+        file: `${tests}/snapshots/snapshot-files.test.ts`,
+        name: 'is kept if a queued write',
+      },
+    ],
   },
   {
     id: 'storage-reports-same-index-kept',
@@ -59,7 +64,12 @@ export const mutants: readonly Mutant[] = [
     find: 'at !== own && ',
     replace: '',
     breaks: 'Snapshots that replace each other at one index do not fill the disk.',
-    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps two of the' }],
+    killedBy: [
+      {
+        file: 'packages/storage-memory/test/options.test.ts',
+        name: 'keeps only the two newest of several',
+      },
+    ],
   },
   {
     id: 'storage-reports-second-finish-forgotten',
@@ -67,7 +77,12 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#awaited.push(meta)',
     replace: 'if (isNew) this.#awaited.push(meta)',
     breaks: 'A snapshot that was finished twice can be named twice.',
-    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'finished twice' }],
+    killedBy: [
+      {
+        file: 'packages/storage-memory/test/options.test.ts',
+        name: 'keeps a snapshot that was written',
+      },
+    ],
   },
   {
     id: 'storage-reports-part-after-drop',
@@ -93,7 +108,12 @@ export const mutants: readonly Mutant[] = [
     find: 'new Uint8Array(chunk)',
     replace: 'chunk.slice()',
     breaks: 'A snapshot keeps its bytes when the state machine reuses a Buffer.',
-    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'has a copy' }],
+    killedBy: [
+      {
+        file: 'packages/storage-memory/test/options.test.ts',
+        name: 'copies the bytes of a snapshot',
+      },
+    ],
   },
   {
     id: 'storage-reports-writer-after-close',
@@ -101,7 +121,12 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#isOrphaned()) closeQuietly(this.#file)',
     replace: 'if (false) closeQuietly(this.#file)',
     breaks: 'A snapshot writer changes no file when it is closed after its storage.',
-    killedBy: [{ file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'outlives its storage' }],
+    killedBy: [
+      {
+        file: `${tests}/snapshots/snapshot-files.test.ts`,
+        name: 'closing a snapshot writer',
+      },
+    ],
   },
   {
     id: 'storage-reports-scrub-snapshot-without-memory',
@@ -143,7 +168,9 @@ export const mutants: readonly Mutant[] = [
     find: '  if (got === 0 && end - from > 1) return undefined\n',
     replace: '',
     breaks: 'A sector that cannot be read makes only its own entries faulty.',
-    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'costs only its entry' }],
+    killedBy: [
+      { file: `${tests}/scrub/scrub.test.ts`, name: 'an unreadable sector makes only its own' },
+    ],
   },
   {
     id: 'storage-reports-old-file-judges-new',
@@ -154,7 +181,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
-        name: 'with the batch before',
+        name: 'replacement recorded before',
       },
     ],
   },
@@ -167,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
-        name: 'with the batch after',
+        name: 'replacement recorded after',
       },
     ],
   },
@@ -185,7 +212,12 @@ export const mutants: readonly Mutant[] = [
     find: "return 'later'",
     replace: "return 'faulty'",
     breaks: 'A collection records no sound entry as lost for lack of memory.',
-    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'delays a collection' }],
+    killedBy: [
+      {
+        file: `${tests}/faults/lack-of-memory.test.ts`,
+        name: 'during garbage collection loses no entry',
+      },
+    ],
   },
   {
     id: 'storage-reports-collection-given-up',
@@ -194,7 +226,10 @@ export const mutants: readonly Mutant[] = [
     replace: "if (entry === 'later') return 'unreadable'",
     breaks: 'A collection below the low-water mark continues after a lack of memory.',
     killedBy: [
-      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'below the low-water mark' },
+      {
+        file: `${tests}/faults/lack-of-memory.test.ts`,
+        name: 'delays garbage collection on a nearly',
+      },
     ],
   },
   {
@@ -205,7 +240,7 @@ export const mutants: readonly Mutant[] = [
       "if (tryEntry((at) => journal.locate(at), image, index) === 'later') table.markFaulty(index)",
     breaks: 'The scrubber marks no sound entry for lack of memory.',
     killedBy: [
-      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'that the scrubber examines' },
+      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'does not make the scrubber report' },
     ],
   },
   {
@@ -217,7 +252,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
-        name: 'whose rewrite has failed',
+        name: 'still reports a damaged snapshot if the attempt',
       },
     ],
   },
@@ -228,7 +263,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'return',
     breaks: 'A rewritten snapshot without a batch is not set aside for its old file.',
     killedBy: [
-      { file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts', name: 'gets no batch' },
+      {
+        file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
+        name: 'checks the new file of a rewritten|stops reporting a damaged snapshot that is rewritten',
+      },
     ],
   },
   {
@@ -256,7 +294,12 @@ export const mutants: readonly Mutant[] = [
     replace:
       'if ((index + 1 === table.first || table.isFaulty(index)) && epochs.at(index) > epoch)',
     breaks: 'A lost entry at the index of a snapshot has its epoch.',
-    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'of the snapshot' }],
+    killedBy: [
+      {
+        file: `${tests}/repair/salvage-epochs.test.ts`,
+        name: 'a salvaged log starts at',
+      },
+    ],
   },
   {
     id: 'storage-reports-segment-beyond-its-limit',
@@ -264,7 +307,12 @@ export const mutants: readonly Mutant[] = [
     find: 'keptBytes(segmentBytes), SEGMENT_BYTES_MAX)',
     replace: 'keptBytes(segmentBytes), 2 * SEGMENT_BYTES_MAX)',
     breaks: 'A start reads all that was written to a segment.',
-    killedBy: [{ file: `${tests}/log/segment-chain.test.ts`, name: 'restores no room' }],
+    killedBy: [
+      {
+        file: `${tests}/log/segment-chain.test.ts`,
+        name: 'restoring the preallocated space of a segment',
+      },
+    ],
   },
   {
     id: 'storage-reports-rewritten-snapshot-stays-damaged',
@@ -273,7 +321,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'void image',
     breaks: 'A snapshot whose file is sound again is not reported as damaged.',
     killedBy: [
-      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'only once it is damaged again' },
+      {
+        file: `${tests}/scrub/scrub-snapshots.test.ts`,
+        name: 'stops reporting a damaged snapshot that is rewritten',
+      },
     ],
   },
   {
@@ -283,7 +334,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (image.snapshot !== undefined && !image.snapshotLost) yield',
     breaks: 'A snapshot that was lost and is rewritten is read again.',
     killedBy: [
-      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'only once it is damaged again' },
+      {
+        file: `${tests}/scrub/scrub-snapshots.test.ts`,
+        name: 'stops reporting a damaged snapshot that is rewritten',
+      },
     ],
   },
   {
@@ -302,7 +356,9 @@ export const mutants: readonly Mutant[] = [
     find: 'damage.meta === image.snapshot',
     replace: 'damage.meta.id === image.snapshot?.id',
     breaks: 'A rewritten snapshot is not set aside for a read of its old file.',
-    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'is a fallback again' }],
+    killedBy: [
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'can serve as a fallback again' },
+    ],
   },
   {
     id: 'storage-reports-replaced-entry-with-old-epoch',
@@ -311,7 +367,12 @@ export const mutants: readonly Mutant[] = [
     replace: 'image.forgetBefore(0)',
     breaks:
       'A salvaged entry has the epoch of its copy, not that of the entry which it has replaced.',
-    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'the epoch of its copy' }],
+    killedBy: [
+      {
+        file: `${tests}/repair/salvage-epochs.test.ts`,
+        name: 'a salvage uses the epoch of an overwritten',
+      },
+    ],
   },
   {
     id: 'storage-reports-replaced-entry-before-copy',
@@ -319,7 +380,9 @@ export const mutants: readonly Mutant[] = [
     find: 'image.forgetBefore(loss.position)',
     replace: 'image.forgetBefore(0)',
     breaks: 'A salvage keeps no replaced entry whose copy is lost too.',
-    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'no replaced entry' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'keeps no overwritten entry' },
+    ],
   },
   {
     id: 'storage-reports-base-of-a-replaced-entry',
@@ -327,7 +390,12 @@ export const mutants: readonly Mutant[] = [
     find: '(doubt.entries || table.isMissing(base))',
     replace: 'table.isMissing(base)',
     breaks: 'A salvaged log does not begin after the epoch of an entry that was replaced.',
-    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'up to a lost entry' }],
+    killedBy: [
+      {
+        file: `${tests}/repair/salvage-epochs.test.ts`,
+        name: 'a salvage compacts the log past',
+      },
+    ],
   },
   {
     id: 'storage-reports-base-of-a-lost-copy',
@@ -335,7 +403,9 @@ export const mutants: readonly Mutant[] = [
     find: 'doubt.entries || table.isMissing(base)',
     replace: 'doubt.entries',
     breaks: 'A salvaged log does not begin after too early an epoch where the copy there is lost.',
-    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'up to a lost copy' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'a salvage compacts the log up' },
+    ],
   },
   {
     id: 'storage-reports-lost-copy-with-replaced-epoch',
@@ -343,7 +413,9 @@ export const mutants: readonly Mutant[] = [
     find: 'epochs.put(index, epochs.at(index + 1))',
     replace: 'epochs.put(index, Math.max(epochs.at(index), epochs.at(index + 1)))',
     breaks: 'A lost entry does not keep the later epoch of an entry that it has replaced.',
-    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'an earlier epoch than' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'a salvage does not give a lost' },
+    ],
   },
   {
     id: 'storage-reports-epochs-after-unrecorded-snapshot',
@@ -352,7 +424,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'owner, image)) continue',
     breaks: 'A lost entry has no earlier epoch than its own after a snapshot without a record.',
     killedBy: [
-      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'a snapshot without a record' },
+      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'a salvage gives the first entry' },
     ],
   },
   {
@@ -361,7 +433,9 @@ export const mutants: readonly Mutant[] = [
     find: 'new Uint8Array(payload)',
     replace: 'payload.slice()',
     breaks: 'A hard state does not change with the buffer that it was written from.',
-    killedBy: [{ file: `${tests}/lifecycle/lifecycle.test.ts`, name: 'its own copy' }],
+    killedBy: [
+      { file: `${tests}/lifecycle/lifecycle.test.ts`, name: 'may reuse a hard state Buffer' },
+    ],
   },
   {
     id: 'storage-reports-files-of-a-failed-start',
@@ -369,7 +443,7 @@ export const mutants: readonly Mutant[] = [
     find: 'log !== undefined && this.#journal === undefined',
     replace: 'log !== undefined && this.#pipe === undefined',
     breaks: 'A start that fails before it has a journal leaves no thread and no file open.',
-    killedBy: [{ file: `${tests}/lifecycle/lifecycle.test.ts`, name: 'before there is a journal' }],
+    killedBy: [{ file: `${tests}/lifecycle/lifecycle.test.ts`, name: 'fails early in startup' }],
   },
   {
     id: 'storage-reports-vote-of-the-older-slot',
@@ -377,9 +451,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isCurrent) doubt.hardState',
     replace: 'if (isNewer || isCurrent) doubt.hardState',
     breaks: 'A salvage is uncertain of a vote from before the end of a loss.',
-    killedBy: [
-      { file: `${tests}/repair/salvage-votes.test.ts`, name: 'uncertain of an earlier vote' },
-    ],
+    killedBy: [{ file: `${tests}/repair/salvage-votes.test.ts`, name: 'restores an earlier vote' }],
   },
   {
     id: 'storage-reports-log-after-an-estimated-epoch',
@@ -388,7 +460,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A salvaged log does not begin after an entry whose epoch is an estimate.',
     killedBy: [
-      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'after a lost copy before it' },
+      {
+        file: `${tests}/repair/salvage-epochs.test.ts`,
+        name: 'relocated entry before the snapshot',
+      },
     ],
   },
   {
@@ -397,7 +472,9 @@ export const mutants: readonly Mutant[] = [
     find: 'Buffer.compare(slot.store, store) === 0',
     replace: 'slot.store.length === store.length',
     breaks: 'A repair takes no vote from the meta of another store.',
-    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'takes neither a vote' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'a salvage takes neither the vote' },
+    ],
   },
   {
     id: 'storage-reports-segment-of-another-store',
@@ -415,7 +492,12 @@ export const mutants: readonly Mutant[] = [
     find: '    scan.keepDoubts(uncertainGroups(fs, directory))\n',
     replace: '',
     breaks: 'A repeated salvage is uncertain of the groups that the first one was.',
-    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'in each repetition' }],
+    killedBy: [
+      {
+        file: `${tests}/repair/salvage-doubts.test.ts`,
+        name: 'a group that lost its last entries',
+      },
+    ],
   },
   {
     id: 'storage-reports-end-without-meta',
@@ -424,7 +506,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'Without meta, a salvage is uncertain of the end of a log that was not closed.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'only after a clean close' },
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'without a meta file, a salvage' },
     ],
   },
   {
@@ -434,7 +516,10 @@ export const mutants: readonly Mutant[] = [
     replace: '{ store, durable: 0 })',
     breaks: 'An interrupted salvage does not let a log open that has lost its end.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'gives the old log no meta' },
+      {
+        file: `${tests}/repair/salvage-doubts.test.ts`,
+        name: 'an interrupted salvage never creates a meta',
+      },
     ],
   },
   {
@@ -445,7 +530,7 @@ export const mutants: readonly Mutant[] = [
       'writeAll(file, new Uint8Array(view.buffer, listed.length * NUMBER_BYTES), listed.length * NUMBER_BYTES)',
     breaks: 'The list of uncertain groups is durable after a salvage that followed a failed sync.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'after a full disk has failed' },
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'still reports an uncertain group' },
     ],
   },
   {
@@ -455,7 +540,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'durable',
     breaks: 'A repeated salvage reports no loss in a whole log.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'finds no loss in a whole log' },
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'despite a missing meta file' },
     ],
   },
   {
@@ -464,7 +549,12 @@ export const mutants: readonly Mutant[] = [
     find: 'each !== own && ',
     replace: 'each !== own && each.id !== id && ',
     breaks: 'The file of a snapshot that was finished twice stays for its second batch.',
-    killedBy: [{ file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'finished twice' }],
+    killedBy: [
+      {
+        file: `${tests}/snapshots/snapshot-files.test.ts`,
+        name: 'if a snapshot is written twice',
+      },
+    ],
   },
   {
     id: 'storage-reports-second-finish-hides-damage',
@@ -472,7 +562,12 @@ export const mutants: readonly Mutant[] = [
     find: 'each.id === id && !this.#recorded.has(each)',
     replace: 'each.id === id',
     breaks: 'Damage is reported in a snapshot that was finished twice and named once.',
-    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'finished twice' }],
+    killedBy: [
+      {
+        file: `${tests}/scrub/scrub-snapshots.test.ts`,
+        name: 'reports damage in a snapshot that was',
+      },
+    ],
   },
   {
     id: 'storage-reports-end-with-one-slot',
@@ -482,7 +577,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'With one slot of meta, a salvage is uncertain of the end of a log that was not closed.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'lost with the newer slot' },
+      {
+        file: `${tests}/repair/salvage-doubts.test.ts`,
+        name: 'both copies of its last vote',
+      },
     ],
   },
   {
@@ -492,7 +590,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'slotsOf(fs, directory).length < 1',
     breaks: 'A repeated salvage reports no loss in a closed log with one slot of meta.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'closed log with one slot' },
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'despite a damaged meta file slot' },
     ],
   },
   {
@@ -510,7 +608,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  const [newest, older] = readSlots(file)\n  return newest && { ...newest, starts: newest.starts + (older ? 0 : 1) }',
     breaks: 'Peers refuse an older copy of a disk, also one with an invalid slot of meta.',
-    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'an older copy' }],
+    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'an outdated copy' }],
   },
   {
     id: 'storage-reports-one-slot-unreported',
@@ -518,7 +616,9 @@ export const mutants: readonly Mutant[] = [
     find: 'meta !== undefined && older === undefined',
     replace: 'meta !== undefined && older === slot',
     breaks: 'A check reports a slot of meta that is not valid.',
-    killedBy: [{ file: `${tests}/repair/tools.test.ts`, name: 'finds one slot of meta' }],
+    killedBy: [
+      { file: `${tests}/repair/tools.test.ts`, name: 'reports an invalid slot of the meta' },
+    ],
   },
   {
     id: 'storage-reports-slot-ahead-of-its-votes',
@@ -528,7 +628,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A salvage that replaces a damaged vote by an older one reports the group as uncertain.',
     killedBy: [
-      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'before the older slot was made' },
+      {
+        file: `${tests}/repair/salvage-doubts.test.ts`,
+        name: 'lacks its damaged vote',
+      },
     ],
   },
   {
@@ -537,7 +640,9 @@ export const mutants: readonly Mutant[] = [
     find: '    image.skipUnknownBase()\n',
     replace: '',
     breaks: 'A log has the right epoch before its first entry after damage to a replaced record.',
-    killedBy: [{ file: `${tests}/recovery/replay.test.ts`, name: 'begins after a known epoch' }],
+    killedBy: [
+      { file: `${tests}/recovery/replay.test.ts`, name: 'despite a damaged snapshot record' },
+    ],
   },
   {
     id: 'storage-reports-scrubber-without-a-buffer',
@@ -545,9 +650,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isFailedAllocation(error)) throw error',
     replace: 'if (isFailedAllocation(error)) throw error',
     breaks: 'A buffer that the scrubber cannot allocate ends neither the process nor the scrubber.',
-    killedBy: [
-      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'only delays the scrubber' },
-    ],
+    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'delays the scrubber' }],
   },
   {
     id: 'storage-reports-move-without-a-buffer',
@@ -555,7 +658,9 @@ export const mutants: readonly Mutant[] = [
     find: 'isFailedAllocation(cause) ? notRead(cause) : cause',
     replace: 'isFailedAllocation(cause) ? cause : notRead(cause)',
     breaks: 'A collection that has no buffer to read an entry does not fail the storage.',
-    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'delays the move' }],
+    killedBy: [
+      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'fails the read of a large' },
+    ],
   },
   {
     id: 'storage-reports-both-snapshots-set-aside',

@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     find: "kind === 'part'",
     replace: "kind !== 'snap'",
     breaks: 'A salvage drops no group that has a sound snapshot under the name of a damaged one.',
-    killedBy: [{ file: setAside, name: 'uses a sound snapshot' }],
+    killedBy: [{ file: setAside, name: 'a salvage uses an intact snapshot' }],
   },
   {
     id: 'storage-salvage-leaves-used-snapshot-aside',
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
     find: '  restoreSetAside(fs, directory, store, scan.groups.byNumber)\n',
     replace: '',
     breaks: 'A start finds the snapshot that a salvage has chosen.',
-    killedBy: [{ file: setAside, name: 'uses a sound snapshot' }],
+    killedBy: [{ file: setAside, name: 'a salvage uses an intact snapshot' }],
   },
   {
     id: 'storage-salvage-cut-leaves-gaps',
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/repair/salvage-snapshots.test.ts',
-        name: 'can read its first entry',
+        name: 'the first entry is readable after a salvage',
       },
     ],
   },

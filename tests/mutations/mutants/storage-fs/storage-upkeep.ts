@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
     find: 'oldest < this.#until',
     replace: 'oldest > 0',
     breaks: 'A quiet host on a nearly full disk stops moving records.',
-    killedBy: test('space/space', 'for ever'),
+    killedBy: test('space/space', 'does not copy the state records'),
   },
   {
     id: 'storage-upkeep-endless-round',
@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#lastSegment === 0) this.#roundEnd =',
     replace: 'this.#roundEnd =',
     breaks: 'Snapshots are read again, also where the log grows faster than it is read.',
-    killedBy: test('scrub/scrub', 'reaches the snapshots'),
+    killedBy: test('scrub/scrub', 'checks the snapshots even if the log'),
   },
   {
     id: 'storage-upkeep-faults-under-halt',
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#home.checkFaults(image)',
     replace: '',
     breaks: 'A storage that halts on damage loads no group with faulty entries.',
-    killedBy: test('scrub/scrub', 'loaded again'),
+    killedBy: test('scrub/scrub', 'loadable if onDamage'),
   },
   {
     id: 'storage-upkeep-writes-as-arguments',
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
     find: 'for (const write of writes) this.#waiting.push(write)',
     replace: 'this.#waiting.push(...writes)',
     breaks: 'One sync answers any number of writes.',
-    killedBy: test('log/many-entries', 'as many writes'),
+    killedBy: test('log/many-entries', 'a very large number of concurrent'),
   },
   {
     id: 'storage-upkeep-gap-of-any-length',
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'header.durable',
     breaks:
       'A salvage keeps a readable vote that was made during the sync of the one in the meta file.',
-    killedBy: test('repair/salvage', 'made during its sync'),
+    killedBy: test('repair/salvage', 'cast during the sync'),
   },
   {
     id: 'storage-upkeep-reclaim-gives-up',
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (collected === 'done') this.#until = 0",
     replace: "if (collected !== 'more') this.#until = 0",
     breaks: 'Segments are freed once there is room for the records that must move first.',
-    killedBy: test('space/space', 'once there is room'),
+    killedBy: test('space/space', 'resumes garbage collection only once'),
   },
   {
     id: 'storage-upkeep-reclaim-without-room',
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
     find: 'freeBytes + log.sizes.bytes',
     replace: 'Math.min(0, freeBytes)',
     breaks: 'A step that found no room is not repeated each second.',
-    killedBy: test('space/space', 'once there is room'),
+    killedBy: test('space/space', 'resumes garbage collection only once'),
   },
   {
     id: 'storage-upkeep-mended-and-kept',
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#journal?.collection.expectGarbage()',
     replace: '',
     breaks: 'The segments that a damaged entry has kept are freed once it is replaced.',
-    killedBy: test('space/space', 'in its way'),
+    killedBy: test('space/space', 'resumes garbage collection once'),
   },
   {
     id: 'storage-upkeep-no-descriptor-fails',
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     find: "['EMFILE', 'ENFILE']",
     replace: "['none']",
     breaks: 'A lack of file descriptors delays writes, and does not fail the storage.',
-    killedBy: test('faults/faults', 'changes the segment later'),
+    killedBy: test('faults/faults', 'delays the switch to a new'),
   },
   {
     id: 'storage-upkeep-unrecorded-snapshot-unused',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (newest !== undefined) {',
     replace: 'if (newest !== undefined && newest.index < 0) {',
     breaks: 'A store that has lost the record of a received snapshot opens after a salvage.',
-    killedBy: test('repair/salvage-snapshots', 'whose record is lost'),
+    killedBy: test('repair/salvage-snapshots', 'a salvage uses a received snapshot'),
   },
   {
     id: 'storage-upkeep-snapshot-of-another-history',
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     find: 'epochs.at(index) === epoch',
     replace: 'epochs.at(index) >= epoch',
     breaks: 'A salvage puts no snapshot before entries that it has replaced.',
-    killedBy: test('repair/salvage-snapshots', 'another history'),
+    killedBy: test('repair/salvage-snapshots', 'conflicts with its snapshot'),
   },
   {
     id: 'storage-upkeep-replaced-under-snapshot',
@@ -128,7 +128,7 @@ export const mutants: readonly Mutant[] = [
     find: 'agrees ? covered + 1 : 0',
     replace: 'agrees || covered > 0 ? covered + 1 : 0',
     breaks: 'A salvage keeps no replaced entry under a snapshot that was taken after the loss.',
-    killedBy: test('repair/salvage-snapshots', 'under a later snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'discards overwritten entries below'),
   },
   {
     id: 'storage-upkeep-replaced-base-epoch',
@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A salvaged log has the epoch of its snapshot at that index.',
-    killedBy: test('repair/salvage-snapshots', 'under a later snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'discards overwritten entries below'),
   },
   {
     id: 'storage-upkeep-replaced-before-copy',
@@ -158,7 +158,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A salvage keeps no entry of which a later copy has another epoch.',
-    killedBy: test('repair/salvage-snapshots', 'was moved since'),
+    killedBy: test('repair/salvage-snapshots', 'an overwritten entry whose replacement'),
   },
   {
     id: 'storage-upkeep-group-without-snapshot-kept',
@@ -166,7 +166,10 @@ export const mutants: readonly Mutant[] = [
     find: '    groups.byNumber.delete(number)\n',
     replace: '',
     breaks: 'A salvaged store opens where a group has no snapshot left.',
-    killedBy: test('repair/salvage-snapshots', 'drops a group'),
+    killedBy: test(
+      'repair/salvage-snapshots',
+      'conflicts with its snapshot|a salvage does not restore a dropped',
+    ),
   },
   {
     id: 'storage-upkeep-gap-after-snapshot',
@@ -182,7 +185,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (covered > image.last) image.compact(covered, covered + 1)',
     replace: '',
     breaks: 'A salvaged log reaches its snapshot.',
-    killedBy: test('repair/salvage-snapshots', 'holds the lost end'),
+    killedBy: test('repair/salvage-snapshots', 'a salvage continues the log after a snapshot'),
   },
   {
     id: 'storage-upkeep-damaged-snapshot-dropped',
@@ -190,7 +193,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (damaged === undefined) return false',
     replace: 'if (damaged === undefined || files.length > 0) return false',
     breaks: 'A salvage drops no group whose only snapshot is there and damaged.',
-    killedBy: test('repair/salvage-snapshots', 'changes nothing'),
+    killedBy: test('repair/salvage-snapshots', 'a salvage fails without changing files'),
   },
   {
     id: 'storage-upkeep-dry-run-without-snapshots',
@@ -198,7 +201,7 @@ export const mutants: readonly Mutant[] = [
     find: '    findSnapshots(fs, directory, segments, scan)',
     replace: '    if (!options.dryRun) findSnapshots(fs, directory, segments, scan)',
     breaks: 'A dry run reports what the salvage does.',
-    killedBy: test('repair/salvage-snapshots', 'whose record is lost'),
+    killedBy: test('repair/salvage-snapshots', 'a salvage uses a received snapshot'),
   },
   {
     id: 'storage-upkeep-guessed-start-overlaps',
@@ -215,7 +218,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A salvaged log has the epoch of a snapshot that was taken of entries which it gives up.',
-    killedBy: test('repair/salvage-snapshots', 'keeps the epoch of a snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'a salvage that starts the log from'),
   },
   {
     id: 'storage-upkeep-unopened-snapshot-damaged',
@@ -223,7 +226,10 @@ export const mutants: readonly Mutant[] = [
     find: 'lacksResources(error)) return false',
     replace: 'lacksResources(error)) return true',
     breaks: 'A sound snapshot that cannot be opened for now is not set aside.',
-    killedBy: test('repair/salvage-snapshots', 'gives up no snapshot'),
+    killedBy: test(
+      'repair/salvage-snapshots',
+      'neither a salvage nor a start|a salvage and a start both',
+    ),
   },
   {
     id: 'storage-upkeep-part-fills-the-disk',
@@ -231,7 +237,7 @@ export const mutants: readonly Mutant[] = [
     find: 'removeParts(fs, directory, lowWaterBytes + segmentBytes)',
     replace: 'removeParts(fs, directory, 0)',
     breaks: 'The part of a snapshot does not keep a disk full after a restart.',
-    killedBy: test('snapshots/snapshot-files', 'its room back'),
+    killedBy: test('snapshots/snapshot-files', 'restarts on a full disk'),
   },
   {
     id: 'storage-upkeep-part-checked-at-once',
@@ -239,7 +245,7 @@ export const mutants: readonly Mutant[] = [
     find: 'chunks % CHUNKS_PER_TURN === 0',
     replace: 'chunks < CHUNKS_PER_TURN - 4',
     breaks: 'The check of a large part of a snapshot does not stop the other groups.',
-    killedBy: test('snapshots/snapshot-files', 'lets other work run'),
+    killedBy: test('snapshots/snapshot-files', 'that file is being verified'),
   },
   {
     id: 'storage-upkeep-pause-without-turn',
@@ -247,7 +253,7 @@ export const mutants: readonly Mutant[] = [
     find: 'ops.length === 0 ? setImmediate() : ',
     replace: '',
     breaks: 'Timers run while a large part of a snapshot is checked.',
-    killedBy: test('log/system', 'ends an empty job'),
+    killedBy: test('log/system', 'the I/O thread completes an empty'),
   },
   {
     id: 'storage-upkeep-abandoned-part-stays',
@@ -255,7 +261,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#removeAbandoned(freeBytes, context.clock.now())',
     replace: '',
     breaks: 'The part of a snapshot that is not continued gives way when the disk fills.',
-    killedBy: test('snapshots/snapshot-files', 'goes once the disk'),
+    killedBy: test('snapshots/snapshot-files', 'before a restart loses'),
   },
   {
     id: 'storage-upkeep-continued-part-goes',
@@ -263,7 +269,7 @@ export const mutants: readonly Mutant[] = [
     find: "id !== '' && !fetching.has(group)",
     replace: "id !== ''",
     breaks: 'A transfer that waits for room keeps its part.',
-    killedBy: test('snapshots/snapshot-files', 'only while it is continued'),
+    killedBy: test('snapshots/snapshot-files', 'after a few idle minutes'),
   },
   {
     id: 'storage-upkeep-moves-fill-the-last-segment',
@@ -271,7 +277,10 @@ export const mutants: readonly Mutant[] = [
     find: 'const isLast = await log.isLast()',
     replace: 'const isLast = (await log.isLast()) && round < 0',
     breaks: 'A full disk keeps room for votes and for a compaction.',
-    killedBy: test('space/space', 'keeps the room'),
+    killedBy: test(
+      'space/space',
+      'still accepts votes if the records|keeps enough space to record a compaction',
+    ),
   },
   {
     id: 'storage-upkeep-snapshot-needs-descriptor',
@@ -279,7 +288,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (lacksResources(error)) return true',
     replace: 'if (lacksResources(error)) throw error',
     breaks: 'A batch that names a snapshot is written without a free file descriptor.',
-    killedBy: test('faults/faults', 'has finished'),
+    killedBy: test('faults/faults', 'still records a finished snapshot'),
   },
   {
     id: 'storage-upkeep-newer-snapshot-is-damage',
@@ -295,7 +304,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (lacksResources(cause))',
     replace: 'if (lacksResources(cause) && isRefused(cause))',
     breaks: 'A tool does not blame the disk for a lack of file descriptors.',
-    killedBy: test('repair/tools', 'names the remedy'),
+    killedBy: test('repair/tools', 'an offline tool that'),
   },
   {
     id: 'storage-upkeep-lost-entries-uncovered',
@@ -303,7 +312,7 @@ export const mutants: readonly Mutant[] = [
     find: 'coverLostEntries(fs, directory, owner, image)',
     replace: 'if (number < 0) coverLostEntries(fs, directory, owner, image)',
     breaks: 'A salvage keeps a sound snapshot of entries that are lost.',
-    killedBy: test('repair/salvage-snapshots', 'unrecorded snapshot of'),
+    killedBy: test('repair/salvage-snapshots', 'an unrecorded snapshot'),
   },
   {
     id: 'storage-upkeep-quota-without-code',
@@ -311,7 +320,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (QUOTA_ERRNOS.includes(errno))',
     replace: "if (QUOTA_ERRNOS.includes(errno) && code === '')",
     breaks: 'A full quota does not end the storage.',
-    killedBy: test('log/running', 'the number of its error'),
+    killedBy: test('log/running', 'counts as exhausted if a call'),
   },
   {
     id: 'storage-upkeep-moves-fill-the-quota',
@@ -319,7 +328,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return (await this.#building) instanceof QuorateError',
     replace: 'return false',
     breaks: 'A full quota keeps room for a compaction.',
-    killedBy: test('space/space', 'on a full quota'),
+    killedBy: test('space/space', 'quota limit'),
   },
   {
     id: 'storage-upkeep-ready-segment-unused',
@@ -327,7 +336,7 @@ export const mutants: readonly Mutant[] = [
     find: '!(ready instanceof QuorateError)) return false',
     replace: '!(ready instanceof QuorateError)) return true',
     breaks: 'A refused large write does not end the collection.',
-    killedBy: test('space/space', 'the segment that is ready'),
+    killedBy: test('space/space', 'still collects old segments'),
   },
   {
     id: 'storage-upkeep-part-fills-the-quota',
@@ -335,7 +344,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.spaceLow ? Number.POSITIVE_INFINITY : ',
     replace: '',
     breaks: 'An abandoned part of a snapshot gives way in a full quota.',
-    killedBy: test('snapshots/snapshot-files', 'if the log needs its space'),
+    killedBy: test('snapshots/snapshot-files', 'loses its partial file if the log'),
   },
   {
     id: 'storage-upkeep-part-prevents-start',
@@ -343,7 +352,7 @@ export const mutants: readonly Mutant[] = [
     find: '= recoverWithRoom(recovery)',
     replace: '= sparingly(fs, directory, () => recoverLog(recovery))',
     breaks: 'A host starts in a quota that the part of a snapshot has filled.',
-    killedBy: test('snapshots/snapshot-files', 'if a start needs its space'),
+    killedBy: test('snapshots/snapshot-files', 'loses its partial file if startup'),
   },
   {
     id: 'storage-upkeep-unreadable-snapshot-ends-salvage',
@@ -351,7 +360,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isDamage(error)) throw error',
     replace: "if (!isDamage(error) || String(error).includes('EBADMSG')) throw error",
     breaks: 'A salvage succeeds with an older snapshot that cannot be read.',
-    killedBy: test('repair/salvage-snapshots', 'does without an older'),
+    killedBy: test('repair/salvage-snapshots', 'a salvage uses the newest snapshot'),
   },
   {
     id: 'storage-upkeep-discards-previous',
@@ -359,7 +368,7 @@ export const mutants: readonly Mutant[] = [
     find: 'else if (image.previous?.id === id)',
     replace: 'else if (image.previous !== undefined && image.snapshot === undefined)',
     breaks: 'A snapshot that a batch has named is not discarded.',
-    killedBy: test('snapshots/snapshot-files', 'discards only'),
+    killedBy: test('snapshots/snapshot-files', 'discardSnapshot deletes a snapshot file'),
   },
   {
     id: 'storage-upkeep-large-frame-fills-segment',
@@ -367,7 +376,7 @@ export const mutants: readonly Mutant[] = [
     find: 'frame + keptBytes(this.#context.sizes.bytes)',
     replace: 'frame',
     breaks: 'A compaction fits behind a large write on a full disk.',
-    killedBy: test('space/space', 'compaction behind'),
+    killedBy: test('space/space', 'keeps enough space to record a compaction after an entry'),
   },
   {
     id: 'storage-upkeep-room-behind-large-frame-used',
@@ -375,7 +384,7 @@ export const mutants: readonly Mutant[] = [
     find: '= !this.#spares.isReady',
     replace: '= !this.#spares.isReady && this.#chain.size <= segmentBytes',
     breaks: 'The write after a large one leaves the room for a compaction.',
-    killedBy: test('space/space', 'compaction behind'),
+    killedBy: test('space/space', 'keeps enough space to record a compaction after an entry'),
   },
   {
     id: 'storage-upkeep-start-leaves-no-room',
@@ -383,7 +392,7 @@ export const mutants: readonly Mutant[] = [
     find: 'least + 2 * keptBytes(segmentBytes)',
     replace: 'least',
     breaks: 'A start does not use up the disk for a segment that has no room for a compaction.',
-    killedBy: test('space/space', 'begins no segment after a crash'),
+    killedBy: test('space/space', 'creates no segment after a crash'),
   },
   {
     id: 'storage-upkeep-start-needs-a-segment',
@@ -391,7 +400,7 @@ export const mutants: readonly Mutant[] = [
     find: 'inPlace: true',
     replace: 'inPlace: false',
     breaks: 'A host that crashed on a full disk starts without a reserve.',
-    killedBy: test('space/unclean-starts', 'can vote and compact'),
+    killedBy: test('space/unclean-starts', 'can save a vote and compact'),
   },
   {
     id: 'storage-upkeep-start-in-place-unwritten',
@@ -399,7 +408,7 @@ export const mutants: readonly Mutant[] = [
     find: 'subarray(verdict.proven, verdict.cut)',
     replace: 'subarray(0, 0)',
     breaks: 'A start on a full disk makes durable what it has read.',
-    killedBy: test('space/unclean-starts', 'a failed sync has left'),
+    killedBy: test('space/unclean-starts', 'syncs an entry whose sync failed'),
   },
   {
     id: 'storage-upkeep-start-in-place-leftovers',
@@ -407,7 +416,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#hasLeftovers) this.#chain.clearRest()',
     replace: '',
     breaks: 'A start on a full disk removes an unfinished write.',
-    killedBy: test('space/unclean-starts', 'brings back nothing'),
+    killedBy: test('space/unclean-starts', 'zeroes the segment from a torn write'),
   },
   {
     id: 'storage-upkeep-start-in-place-interrupted',
@@ -415,7 +424,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#chain.restoreRoom()',
     replace: '',
     breaks: 'A start on a full disk that is interrupted leaves room for a compaction.',
-    killedBy: test('space/unclean-starts', 'a start that ended while'),
+    killedBy: test('space/unclean-starts', 'the previous start failed'),
   },
   {
     id: 'storage-upkeep-room-partly-restored',
@@ -423,7 +432,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#size >= enough) return',
     replace: 'if (this.#size >= Math.min(least, enough)) return',
     breaks: 'A start completes the room for a compaction that an earlier one has restored in part.',
-    killedBy: test('space/unclean-starts', 'only a part of its room'),
+    killedBy: test('space/unclean-starts', 'only partly zeroed a torn write'),
   },
   {
     id: 'storage-upkeep-unfinished-spare-counted',
@@ -431,7 +440,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return this.#isReady',
     replace: 'return !this.#isMissing',
     breaks: 'The room for a compaction is kept until the next segment is complete.',
-    killedBy: test('space/space', 'still being made'),
+    killedBy: test('space/space', 'keeps enough space to record a compaction while the next'),
   },
   {
     id: 'storage-upkeep-reserve-not-kept',
@@ -439,7 +448,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const isKept = this.#spares.mayBeMissing && this.#context.expectsCompaction()',
     replace: 'const isKept = false',
     breaks: 'Entries leave the last segment to the compaction of a snapshot in progress.',
-    killedBy: test('space/reserve', 'is freed behind'),
+    killedBy: test('space/reserve', 'accepts entries again after compaction.* an idle group'),
   },
   {
     id: 'storage-upkeep-reserve-refuses-compaction',
@@ -447,7 +456,7 @@ export const mutants: readonly Mutant[] = [
     find: 'writes.findLastIndex(compacts) + 1',
     replace: '0',
     breaks: 'The entries before a compaction may use the last segment.',
-    killedBy: test('space/reserve', 'takes the entries before the compaction'),
+    killedBy: test('space/reserve', 'accepts refused entries'),
   },
   {
     id: 'storage-upkeep-reserve-kept-for-good',
@@ -455,7 +464,7 @@ export const mutants: readonly Mutant[] = [
     find: 'clock.now() + COMPACTION_WAIT_MS',
     replace: 'Number.POSITIVE_INFINITY',
     breaks: 'A snapshot that is never recorded does not keep the last segment.',
-    killedBy: test('space/reserve', 'has all its room'),
+    killedBy: test('space/reserve', 'releases the space reserved'),
   },
   {
     id: 'storage-upkeep-reserve-burst',
@@ -463,7 +472,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isDoubtful = !this.#mayFit()',
     replace: '',
     breaks: 'A burst does not use the last segment while the next is attempted.',
-    killedBy: test('space/reserve', 'queued during the change'),
+    killedBy: test('space/reserve', 'refuses entries that were queued'),
   },
   {
     id: 'storage-upkeep-reserve-not-urgent',
@@ -487,7 +496,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const QUOTA_RETRY_MS = 30_000',
     replace: 'const QUOTA_RETRY_MS = Number.POSITIVE_INFINITY',
     breaks: 'A quota that is raised during a snapshot ends the refusal of entries.',
-    killedBy: test('space/reserve', 'a quota was last found full'),
+    killedBy: test('space/reserve', 'accepts entries during a snapshot only 30'),
   },
   {
     id: 'storage-upkeep-reserve-untried',
@@ -495,7 +504,7 @@ export const mutants: readonly Mutant[] = [
     find: ' || this.#spares.isUntried',
     replace: '',
     breaks: 'An attempt without a descriptor is repeated before entries use the last segment.',
-    killedBy: test('space/reserve', 'no descriptor to try a next segment'),
+    killedBy: test('space/reserve', 'after compaction, even if creating'),
   },
   {
     id: 'storage-upkeep-reserve-forgotten',
@@ -503,7 +512,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isMissing ||= isFull',
     replace: 'this.#isMissing = isFull',
     breaks: 'A lack of descriptors does not give the last segment to entries.',
-    killedBy: test('space/reserve', 'cannot be tried again'),
+    killedBy: test('space/reserve', 'stays reserved if a lack of file'),
   },
   {
     id: 'storage-upkeep-whole-move-keeps-room',
@@ -511,7 +520,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isLast && log.isUrgent === true ? 0 : waiting',
     replace: 'waiting',
     breaks: 'A segment that is all alive does not keep the dead ones behind it on a full disk.',
-    killedBy: test('space/reserve', 'behind whole segments'),
+    killedBy: test('space/reserve', 'even if an idle group occupies'),
   },
   {
     id: 'storage-upkeep-close-before-answer',
@@ -519,7 +528,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (answered !== undefined) await answered',
     replace: 'void answered',
     breaks: 'The close of a log resolves after its last write.',
-    killedBy: test('lifecycle/closed-log', 'closes after a vote'),
+    killedBy: test('lifecycle/closed-log', 'closing a log completes while a vote'),
   },
   {
     id: 'storage-upkeep-close-during-finish',
@@ -527,7 +536,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#snapshotCalls.add(call)',
     replace: '',
     breaks: 'A snapshot of a closed log does not rename the file of the next log.',
-    killedBy: test('lifecycle/closed-log', 'finished again'),
+    killedBy: test('lifecycle/closed-log', 'the snapshot is being rewritten'),
   },
   {
     id: 'storage-upkeep-large-batch-refused-early',
@@ -535,6 +544,6 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#oversizedWrite = write\n',
     replace: '',
     breaks: 'A batch larger than the ring that was refused does not return after a crash.',
-    killedBy: test('lifecycle/closed-log', 'only once it cannot return'),
+    killedBy: test('lifecycle/closed-log', 'a partly written batch'),
   },
 ]

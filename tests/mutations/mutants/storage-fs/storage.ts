@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
     find: '    rest = next\n',
     replace: '    rest = []\n',
     breaks: 'A write that comes back short is finished.',
-    killedBy: [{ file: faults, name: 'comes back short' }],
+    killedBy: [{ file: faults, name: 'a short write loses no' }],
   },
   {
     id: 'storage-sync-tried-again',
@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
     find: '      this.#failed = true\n      return this.#events?.failed(error)',
     replace: '      target.file.datasync()',
     breaks: 'A failed sync is never tried again.',
-    killedBy: [{ file: faults, name: 'fails with EIO datasync' }],
+    killedBy: [{ file: faults, name: 'EIO.* whichever datasync call' }],
     hangs: true,
   },
   {
@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!wrote && isNoSpace(error)) {',
     replace: 'if (isNoSpace(error)) {',
     breaks: 'A failed sync ends the storage, also where the system says that the disk is full.',
-    killedBy: [{ file: faults, name: 'finds the disk full datasync' }],
+    killedBy: [{ file: faults, name: 'ENOSPC.* whichever datasync call' }],
   },
   {
     id: 'storage-full-log-not-cut',
@@ -166,7 +166,7 @@ export const mutants: readonly Mutant[] = [
     find: '    corrupt: provenOffset > cut,',
     replace: '    corrupt: false,',
     breaks: 'What was durable once is never cut off.',
-    killedBy: [{ file: damage, name: 'when it is cut off' }],
+    killedBy: [{ file: damage, name: 'either refuses to open or loses nothing, wherever' }],
   },
   {
     id: 'storage-torn-refused-as-corrupt',
@@ -182,7 +182,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (!restIsZero) proven = Math.max(proven, evidenceBeyond(segment, walk.offset))\n',
     replace: '',
     breaks: 'Zeros in the middle of the log are not its end.',
-    killedBy: [{ file: damage, name: 'uses a later frame' }],
+    killedBy: [{ file: damage, name: 'any frame but the last' }],
   },
   {
     id: 'storage-second-evidence-ignored',
@@ -190,7 +190,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const verdict = judgeTail(bytes, meta.durable)',
     replace: 'const verdict = judgeTail(bytes, 0)',
     breaks: 'A log that ends before what was durable is damaged.',
-    killedBy: [{ file: damage, name: 'when it is cut off' }],
+    killedBy: [{ file: damage, name: 'either refuses to open or loses nothing, wherever' }],
   },
   {
     id: 'storage-unproven-tail-served',
@@ -293,7 +293,7 @@ export const mutants: readonly Mutant[] = [
     find: 'spare.position >= damagedAt',
     replace: 'spare.position > damagedAt + 1e9',
     breaks: 'A damaged hard state is replaced by its second copy.',
-    killedBy: [{ file: damage, name: 'second copy' }],
+    killedBy: [{ file: damage, name: 'restores a damaged hard state from its copy' }],
   },
   {
     id: 'storage-lock-ignored',
@@ -445,7 +445,7 @@ export const mutants: readonly Mutant[] = [
     find: '    rewriteNewestSlot(metaFile, meta)\n',
     replace: '',
     breaks: 'The slot before is not written over before the newest is on the disk.',
-    killedBy: [{ file: `${tests}/faults/kill-and-cut.test.ts`, name: 'the last durable slot' }],
+    killedBy: [{ file: `${tests}/faults/kill-and-cut.test.ts`, name: 'its last durable slot' }],
   },
   {
     id: 'storage-open-follows-links',
@@ -464,7 +464,7 @@ export const mutants: readonly Mutant[] = [
     replace: '    } finally {\n    }\n',
     breaks:
       'A file that cannot be closed is told as a failure of the storage, and the others are closed.',
-    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'close' }],
+    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'can be closed while a write' }],
   },
   {
     id: 'storage-ballast-kept',

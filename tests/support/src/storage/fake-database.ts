@@ -37,14 +37,13 @@ export class FakeDatabase implements KvDatabase {
     await this.beforeWrite()
     for (const write of writes) {
       this.writtenBytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
-      if (write.type === 'put') this.values.set(write.key, write.value.slice())
-      else this.values.delete(write.key)
+      this.store(write.key, write.type === 'put' ? write.value.slice() : undefined)
     }
   }
 
   async clear(range: KvDatabaseRange): Promise<void> {
     await this.beforeWrite()
-    for (const key of this.#keys(range).slice(0, range.limit)) this.values.delete(key)
+    for (const key of this.#keys(range).slice(0, range.limit)) this.store(key, undefined)
   }
 
   compactRange(): Promise<void> {
@@ -58,6 +57,11 @@ export class FakeDatabase implements KvDatabase {
   /** The keys that begin with a prefix. */
   under(prefix: string): string[] {
     return this.#keys({ gte: prefix, lt: `${prefix}~`, keyEncoding: 'utf8' })
+  }
+
+  protected store(key: string, value: Uint8Array | undefined): void {
+    if (value === undefined) this.values.delete(key)
+    else this.values.set(key, value)
   }
 
   #keys({ gte, lt }: KvDatabaseRange): string[] {

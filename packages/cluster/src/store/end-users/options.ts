@@ -22,11 +22,44 @@ export interface EndUser {
  */
 export type AuthenticateEndUser = (token: string) => MaybePromise<EndUser | null | undefined>
 
+/** An end user's request to read an index with `each`, as passed to {@link AllowIndex}. */
+export interface IndexRead {
+  /** The user, as `authenticate` has returned it. */
+  readonly user: string
+  /** The name of the store. */
+  readonly store: string
+  /** The name of the index. */
+  readonly index: string
+  /** The name of the query that runs on each record. */
+  readonly query: string
+  /** The values of the index's first fields. A field that the user has left out is absent. */
+  readonly where: Readonly<Record<string, string | number | boolean | null>>
+  /** The bounds of the next field, or `{}`. */
+  readonly range: Readonly<
+    Record<string, Partial<Record<'gt' | 'gte' | 'lt' | 'lte' | 'prefix', string | number>>>
+  >
+  /** The prefix of the keys, or `''`. A tuple is given as its stored string. */
+  readonly prefix: string
+  /** Whether the user reads in descending order. */
+  readonly reverse: boolean
+}
+
+/**
+ * Decides whether an end user may read a range of an index. It runs for each page, and only `true`
+ * allows the request.
+ *
+ * The query still decides for each record: the user gets no trace of a record for which the query
+ * throws or returns `undefined`. If this function throws, the host logs the error, and the client
+ * retries.
+ */
+export type AllowIndex = (read: IndexRead) => MaybePromise<boolean>
+
 /** The limits of each end user on one host. All connections of a user share these limits. */
 export interface EndUserLimits {
   /**
    * Maximum number of commands, queries and new subscriptions per second.
    *
+   * A page of an index counts once for each shard that it asks.
    * A burst of twice this number is allowed. Calls beyond the limit wait in the client.
    *
    * @defaultValue `100`

@@ -7,10 +7,14 @@ import { MOVED, isBugResponse, isErrorResponse } from '@quorate/runtime/internal
 import type { Response } from '@quorate/runtime/internal'
 import type { ReplyError } from '../../protocol/reply.ts'
 import { decodeStreamFrame } from '../../streams/stream-frame.ts'
+import type { EachRange } from '../keys/key-range.ts'
+import type { StoreGateway } from '../remote/gateway.ts'
 import { MESSAGE_BYTES, checkSize } from '../remote/protocol.ts'
 import type { StoreRequest, StoreWelcome } from '../remote/protocol.ts'
 import type { SessionPolicy } from '../remote/session-policy.ts'
+import { checkedEach } from '../remote/untrusted.ts'
 import type { Account } from './accounts.ts'
+import type { IndexPages, PageRequest } from './index-pages.ts'
 
 /** The request kinds that end users may send. A new kind is refused until it is listed here. */
 const KINDS: readonly StoreRequest['kind'][] = [
@@ -18,6 +22,7 @@ const KINDS: readonly StoreRequest['kind'][] = [
   'locate',
   'commands',
   'query',
+  'ordered',
   'stream',
   'reshards',
 ]
@@ -42,7 +47,9 @@ const NEWLINE = 0x0a
 
 interface PolicyContext {
   readonly clock: Clock
+  readonly user: string
   readonly account: Account
+  readonly indexPages: IndexPages
   readonly callBytesMax: number
   readonly bytesPerShardMax: number
   /** Closes the connection after the responses to its calls in flight have been sent. */
@@ -60,7 +67,7 @@ export class EndUserPolicy implements SessionPolicy {
     this.#openedMs = context.clock.now()
   }
 
-  admit({ kind, payload }: StoreRequest): void {
+  admit({ kind, payload }: StoreRequest, gateway: StoreGateway | undefined): void {
     const { account, callBytesMax } = this.#context
     if (kind === 'hello') return
     // A `receive` request polls for subscription results, and is exempt from the rate limit. Such
@@ -69,12 +76,27 @@ export class EndUserPolicy implements SessionPolicy {
     if (kind === 'stream' && decodeStreamFrame(payload).type === 'receive') return
     account.admit()
     if (!KINDS.includes(kind)) {
-      const message = `an end-user port serves only calls and subscriptions, not "${kind}": use the client port`
+      const remedy =
+        kind === 'each' ? 'pass an index that allowIndex allows' : 'use the client port'
+      const message = `an end-user port serves only calls, subscriptions and indexes, not "${kind}": ${remedy}`
       throw new QuorateError('UNAUTHORIZED', message, { details: { reason: 'end-user-port' } })
     }
     checkSize(payload.length, callBytesMax + (kind === 'stream' ? 2 * MESSAGE_BYTES : 0))
     if (kind === 'commands')
       account.charge(payload.reduce((lines, byte) => lines + Number(byte === NEWLINE), 0))
+    // Charge the shards now. Otherwise a burst of pages would be admitted at one call each.
+    if (kind === 'ordered' && gateway !== undefined)
+      account.charge(gateway.shardsRead(checkedEach(payload, true)[0]) - 1)
+  }
+
+  each(
+    gateway: StoreGateway,
+    range: EachRange,
+    query: string,
+    options: PageRequest['options'],
+  ): Promise<string> {
+    const { indexPages, user, account } = this.#context
+    return indexPages.page({ user, account, gateway, range, query, options })
   }
 
   openSession(store: string, shard: ShardId): void {

@@ -12,8 +12,9 @@ import { watchOutcomeCommands } from '../tasks/public-outcomes.ts'
 import type { PerKeyClient } from '../typing/clients.ts'
 import { Accounts } from './accounts.ts'
 import { Authenticator } from './authenticator.ts'
+import { IndexPages } from './index-pages.ts'
 import { endUserLimits } from './options.ts'
-import type { AuthenticateEndUser, EndUserLimits } from './options.ts'
+import type { AllowIndex, AuthenticateEndUser, EndUserLimits } from './options.ts'
 import { EndUserPolicy } from './policy.ts'
 import { TokenGate } from './token-gate.ts'
 
@@ -34,6 +35,12 @@ export interface ServeEndUsersOptions extends Pick<
    * names that this function returns must differ from the user names on that port.
    */
   readonly authenticate: AuthenticateEndUser
+  /**
+   * Decides which ranges of an index a user may read with `each`.
+   *
+   * @defaultValue End users cannot call `each`.
+   */
+  readonly allowIndex?: AllowIndex | undefined
   /** The usage limits of each user on this host. */
   readonly limits?: EndUserLimits | undefined
   /** @hidden */
@@ -45,6 +52,7 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
   stores: true,
   listener: true,
   authenticate: true,
+  allowIndex: true,
   limits: true,
   strictErrors: true,
 }
@@ -77,21 +85,26 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
  */
 export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Closeable> {
   checkOptionNames('serveEndUsers', options, OPTIONS)
-  const { cluster, stores, listener, authenticate } = options
+  const { cluster, stores, listener, authenticate, allowIndex } = options
   if (typeof authenticate !== 'function')
     throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: authenticate must be a function')
+  if (allowIndex !== undefined && typeof allowIndex !== 'function')
+    throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: allowIndex must be a function')
   const limits = endUserLimits(options.limits)
   const shared = contextOf('serveEndUsers', { cluster, stores, listener })
   const { clock, logger } = shared.host
   for (const gateway of shared.gateways.values()) watchOutcomeCommands(gateway, logger)
   const accounts = new Accounts(clock, limits)
   const authenticator = new Authenticator(clock, logger, authenticate)
+  const indexPages = new IndexPages(clock, logger, allowIndex)
   const context: ServerContext = {
     ...shared,
     addresses: async () => [],
     policyOf: (client) =>
       new EndUserPolicy({
         clock,
+        indexPages,
+        user: client.connection.identity as string,
         account: accounts.of(client.connection.identity as string),
         callBytesMax: limits.callBytesMax,
         bytesPerShardMax: limits.bytesPerShardMax,

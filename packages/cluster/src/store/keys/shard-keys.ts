@@ -6,7 +6,7 @@
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { ProgramMachine } from '@quorate/runtime/internal'
-import type { KeyRange, StoreKeysPage } from './key-range.ts'
+import type { EachRange, KeyRange, StoreKeysPage } from './key-range.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 const STEP_KEYS = 1_024
@@ -42,11 +42,13 @@ export class ShardKeys {
    * Returns a page of keys from this replica's state. The caller must first await a read barrier,
    * so that the state is up to date.
    */
-  async list(range: KeyRange): Promise<StoreKeysPage> {
+  async list(range: Omit<EachRange, 'index'>): Promise<StoreKeysPage> {
     const machine = this.#machine
     // Read two keys more than the limit. The first key may be `range.after` itself, which is
     // skipped. One further key shows whether another page follows.
-    const stored = machine.records.sortedKeys(firstOf(range), range.limit + 2)
+    const stored = range.reverse
+      ? machine.records.reversedKeys(range.prefix, range.after, range.limit + 2)
+      : machine.records.sortedKeys(firstOf(range), range.limit + 2)
     if (stored !== undefined) return pageOf(await firstKeys(stored, range), range)
     while (!this.#isClosed) {
       if (this.#index === undefined) {
@@ -54,8 +56,13 @@ export class ShardKeys {
         this.#index = index
         index.building = this.#build(index).then(() => (index.building = undefined))
       }
-      const pending = this.#index.building ?? machine.applying
-      if (pending === undefined) return pageOf(this.#index.sorted.from(firstOf(range)), range)
+      const { building, sorted } = this.#index
+      const pending = building ?? machine.applying
+      if (pending === undefined)
+        return pageOf(
+          range.reverse ? sorted.before(endOf(range)) : sorted.from(firstOf(range)),
+          range,
+        )
       await pending
     }
     throw new QuorateError('UNAVAILABLE', 'the replica was closed during the listing')
@@ -88,6 +95,15 @@ export class ShardKeys {
 
 function firstOf({ prefix, after }: KeyRange): string {
   return after !== undefined && after > prefix ? after : prefix
+}
+
+/** The key below which a listing in descending order begins, unless it begins with the last key. */
+function endOf({ prefix, after }: KeyRange): string | undefined {
+  let length = prefix.length
+  while (prefix[length - 1] === '\uffff') length--
+  if (length === 0) return after
+  const end = prefix.slice(0, length - 1) + String.fromCharCode(prefix.charCodeAt(length - 1) + 1)
+  return after !== undefined && after < end ? after : end
 }
 
 async function firstKeys(

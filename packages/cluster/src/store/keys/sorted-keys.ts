@@ -32,6 +32,13 @@ export class SortedKeys {
       yield* (this.#chunks[index] as string[]).slice(at)
   }
 
+  /** Like {@link from}, for the keys below `end` in descending order. Without `end`, for all keys. */
+  *before(end: string | undefined): Generator<string> {
+    const [last, count] = end === undefined ? [this.#chunks.length, 0] : this.#find(end)
+    for (let index = last; index >= 0; index--)
+      yield* (this.#chunks[index] ?? []).slice(0, index === last ? count : undefined).reverse()
+  }
+
   /**
    * Returns the index of the chunk in which a key belongs, and the key's position in that chunk.
    */

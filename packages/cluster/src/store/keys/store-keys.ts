@@ -7,6 +7,7 @@ import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import { callBudgetOf } from '../remote/call-budget.ts'
 import { TAGS, tagged } from '../tags.ts'
 import type { KeyRange, StoreKeysPage } from './key-range.ts'
+import { merged } from './merged-pages.ts'
 import { followingMoves } from '../reshard/routes.ts'
 import { servingUnder } from '../store-access.ts'
 import type { ServingShards, StoreAccess } from '../store-access.ts'
@@ -37,7 +38,7 @@ export async function listStoreKeys(
  */
 export async function listPage(
   { cluster, exists }: StoreAccess,
-  { shards, send }: ServingShards,
+  { shards, send }: Pick<ServingShards, 'shards' | 'send'>,
   range: KeyRange,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
   shardLimit: number = range.limit,
@@ -52,7 +53,7 @@ export async function listPage(
     for (let shard = unread++; shard < shards; shard = unread++) {
       const left = { signal, timeoutMs: Math.max(1, Math.ceil(untilMs - clock.now())) }
       const ofShard = fromJson(await send(shard, request, left)) as StoreKeysPage
-      page = merged(page, ofShard, range.limit)
+      page = merged(page, ofShard, range)
     }
   }
   const length = Math.min(shards, PARALLEL_SHARDS)
@@ -68,28 +69,4 @@ export async function listPage(
     () => Promise.all(Array.from({ length }, read)),
   )
   return page
-}
-
-/**
- * Merges two sorted pages. A page's `next` is the key at which fetching stopped, and is absent if
- * no keys remain. The merged page does not go beyond the lower of the two `next` keys, because it
- * could otherwise skip keys that were not fetched.
- */
-function merged(one: StoreKeysPage, other: StoreKeysPage, limit: number): StoreKeysPage {
-  const [end] = [one.next, other.next].filter((next) => next !== undefined).sort()
-  const [a, b] = [keysUpTo(one, end), keysUpTo(other, end)]
-  const keys: string[] = []
-  const count = Math.min(a.length + b.length, limit)
-  for (let left = 0, right = 0; left + right < count;) {
-    const isLeft =
-      right === b.length || (left < a.length && (a[left] as string) < (b[right] as string))
-    keys.push((isLeft ? a[left++] : b[right++]) as string)
-  }
-  return end === undefined && a.length + b.length <= limit
-    ? { keys }
-    : { keys, next: keys.at(-1) as string }
-}
-
-function keysUpTo({ keys }: StoreKeysPage, end: string | undefined): readonly string[] {
-  return end === undefined ? keys : keys.slice(0, keys.findLastIndex((key) => key <= end) + 1)
 }

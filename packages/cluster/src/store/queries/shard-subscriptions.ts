@@ -3,7 +3,11 @@
 // only the queries on the keys that have changed.
 //
 // Each run of a query is linearizable, and starts only after the previous run has ended. A
-// subscriber therefore never gets an older result after a newer one. ADR 77 explains the design.
+// subscriber therefore never gets an older result after a newer one.
+//
+// Replicas keep no subscriptions, so a subscription survives failovers, moves and migrations, and
+// resumes on another host without a token. In exchange, a call can take one more hop, and a watched
+// shard does not stay in hibernation.
 import { decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'

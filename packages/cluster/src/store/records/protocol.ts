@@ -1,21 +1,27 @@
 // Defines the admin requests that directly read and write the records of a store with `perKey`, and
 // the responses to those requests. A client sends a request to any host, which passes it on to the
 // leaders of the shards. ADR 107 explains the design.
+import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { RecordDocument, WriteOutcome } from '@quorate/runtime/internal'
 
-/**
- * The maximum size of one record as JSON, in bytes. It is chosen so that a page of
- * `RECORD_PAGE_BYTES` followed by a record of this size still fits in one network frame.
- */
+/** The maximum size of one record as JSON, in bytes. A request or page with such a record still fits in one network frame. */
 export const RECORD_BYTES_MAX = 8_000_000
-/**
- * The target size of a page of records or a batch of writes. The record that takes the total beyond
- * this size is the last one included.
- */
-export const RECORD_PAGE_BYTES = 262_144
 export const RECORD_REQUEST_BYTES_MAX = 8_388_608
 export const RECORD_WRITES_MAX = 2_000
+
+/** Whether the JSON of a record exceeds {@link RECORD_BYTES_MAX}. */
+export function isOversized(json: string): boolean {
+  return 3 * json.length > RECORD_BYTES_MAX && encodeUtf8(json).length > RECORD_BYTES_MAX
+}
+
+/** The JSON of a `plan` or `write` request, from the JSON of its documents. */
+export function writeRequestOf(
+  head: Omit<Extract<RecordRequest, { readonly documents: unknown }>, 'documents'>,
+  documents: readonly string[],
+): string {
+  return `${JSON.stringify(head).slice(0, -1)},"documents":[${documents.join()}]}`
+}
 
 export type RecordRequest =
   | { readonly op: 'get'; readonly key: string }
@@ -53,6 +59,8 @@ export interface RecordPage {
   readonly oversized: readonly string[]
   /** The value to pass as `after` to get the next page. It is absent on the last page. */
   readonly next?: string | undefined
+  /** The number of records in the shard, if the scan selects all of them and the host reports it. */
+  readonly total?: number | undefined
 }
 
 interface RecordWrites {
@@ -82,3 +90,15 @@ export type RecordAdmin = <Request extends RecordRequest>(
   request: Request,
   timeoutMs: number,
 ) => Promise<RecordResponses[Request['op']]>
+
+/** Like {@link RecordAdmin}, with the JSON of the request and of the response. */
+export type RecordAdminInJson = (
+  op: RecordRequest['op'],
+  request: Uint8Array,
+  timeoutMs: number,
+) => Promise<Uint8Array>
+
+/** The {@link RecordAdmin} of a host, which can pass on a shard's page without parsing it. */
+export interface HostRecordAdmin extends RecordAdmin {
+  json(request: RecordRequest, timeoutMs: number): Promise<Uint8Array>
+}

@@ -2,10 +2,11 @@
 // the permission check and the audit log.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import { isInteger } from '@quorate/core/internal'
-import { KEY_BYTES_MAX, checkedDocument, isCallKey } from '@quorate/runtime/internal'
+import { checkedDocument } from '@quorate/runtime/internal'
 import { isRestoreChange } from '../../protocol/restore-state.ts'
 import type { RestoreChange, RestoreScope } from '../../protocol/restore-state.ts'
 import { checkSize } from '../remote/protocol.ts'
+import { checkedKey } from './checked-key.ts'
 import { RECORD_REQUEST_BYTES_MAX, RECORD_WRITES_MAX } from './protocol.ts'
 import type { RecordRequest } from './protocol.ts'
 
@@ -108,11 +109,6 @@ function parse(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   } catch {
     throw invalid('a request about records must be a JSON object')
   }
-}
-
-export function checkedKey(key: unknown): string {
-  if (isCallKey(key)) return key
-  throw invalid(`a key or prefix must be a string of at most ${KEY_BYTES_MAX} bytes`)
 }
 
 function invalid(message: string): QuorateError {

@@ -1,16 +1,13 @@
 // Sends admin requests about a store's records from a remote client, such as the CLI, to a host.
 import type { RemoteHosts } from '../remote/remote-hosts.ts'
-import type { RecordAdmin } from './protocol.ts'
+import type { RecordAdminInJson } from './protocol.ts'
 import type { AskRestores } from '../../protocol/restore-state.ts'
 
-export function remoteRecords(hosts: RemoteHosts): RecordAdmin {
-  const routing = hosts.layouts()?.version
-  return (request, timeoutMs) =>
-    hosts.callJson<never>(
-      request.op === 'write' ? 'write-records' : 'read-records',
-      { ...request, routing },
-      { timeoutMs },
-    )
+export function remoteRecords(hosts: RemoteHosts): RecordAdminInJson {
+  return (op, payload, timeoutMs) => {
+    const kind = op === 'write' ? 'write-records' : 'read-records'
+    return hosts.call({ kind, shard: 0, payload }, { timeoutMs })
+  }
 }
 
 /** Reads and changes the cluster's restore state through the connection of a store. */

@@ -15,12 +15,28 @@ import type { AdminAccess, ServingShards } from '../store-access.ts'
 import { TAGS, tagged } from '../tags.ts'
 import { movedPage } from './moved-page.ts'
 import { RECORD_BYTES_MAX } from './protocol.ts'
-import type { RecordAdmin, RecordPage, RecordRequest, RecordResponses } from './protocol.ts'
+import type {
+  HostRecordAdmin,
+  RecordAdmin,
+  RecordAdminInJson,
+  RecordPage,
+  RecordRequest,
+  RecordResponses,
+} from './protocol.ts'
+import { parseRecordRequest } from './record-requests.ts'
 
 type Writes = Extract<RecordRequest, { readonly documents: unknown }>
 
-export function storeRecords(store: AdminAccess): RecordAdmin {
-  return (request, timeoutMs) => new RecordCall(store, timeoutMs).run(request) as Promise<never>
+export function storeRecords(store: AdminAccess): HostRecordAdmin {
+  const json: HostRecordAdmin['json'] = (request, timeoutMs) =>
+    new RecordCall(store, timeoutMs).run(request)
+  const parsed: RecordAdmin = async (...given) => fromJson(await json(...given)) as never
+  return Object.assign(parsed, { json })
+}
+
+/** Serves `storeAdmin` on a host, and validates its requests like those of a remote client. */
+export function inJson({ json }: HostRecordAdmin): RecordAdminInJson {
+  return async (_, request, timeoutMs) => json(parseRecordRequest(request), timeoutMs)
 }
 
 /** Runs one record request. All the shard requests that it needs share one deadline. */
@@ -33,23 +49,24 @@ class RecordCall {
     this.#untilMs = store.cluster.host.clock.now() + timeoutMs
   }
 
-  async run(request: RecordRequest): Promise<object> {
+  async run(request: RecordRequest): Promise<Uint8Array> {
     const { spec } = this.#store
     if (!protocolOf(spec).hasRecords) {
       const message = `only a store with perKey has records; read store "${spec.name}" with a query, and copy it with a backup`
       throw new QuorateError('NOT_SUPPORTED', message)
     }
-    if (request.op === 'get') return this.#get(request.key)
+    if (request.op === 'get') return toJson(await this.#get(request.key))
     if (request.op === 'scan') return this.#scan(request)
     if (request.op === 'fit')
-      return this.#following((serving) => this.#fit(serving, request.growths))
-    return this.#write(request)
+      return toJson(await this.#following((serving) => this.#fit(serving, request.growths)))
+    return toJson(await this.#write(request))
   }
 
   async #get(key: string): Promise<RecordResponses['get']> {
-    const { documents, oversized } = await this.#following((serving) =>
+    const page = await this.#following((serving) =>
       this.#page(serving, serving.shardOf(key), { op: 'get', key }),
     )
+    const { documents, oversized } = fromJson(page) as RecordPage
     if (oversized.length === 0) return { document: documents[0] }
     const message = `the record has more than ${RECORD_BYTES_MAX} bytes of JSON; read its parts with a query`
     throw new QuorateError('LIMIT_EXCEEDED', message)
@@ -60,7 +77,7 @@ class RecordCall {
    * shards that serve the store's keys. That list changes with each step of a reshard, so
    * `request.routing` says which version of the list the index refers to.
    */
-  async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<RecordPage> {
+  async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<Uint8Array> {
     const { routes } = this.#store
     const isBehind = (): boolean => (request.routing ?? 0) > (routes.layouts()?.version ?? 0)
     if (isBehind()) await routes.relearn()
@@ -68,23 +85,24 @@ class RecordCall {
     const { routing = 0, shard } = request
     return followingMoves(routes, this.#left(), (layouts) => {
       const serving = servingUnder(this.#store, layouts)
-      const read = (at: ShardId): Promise<RecordPage> => this.#page(serving, at, request)
-      return layouts === undefined || layouts.version === routing
-        ? read(shard)
-        : movedPage(layouts, routing, shard, read)
+      if (layouts === undefined || layouts.version === routing)
+        return this.#page(serving, shard, request)
+      const read = async (at: ShardId): Promise<RecordPage> =>
+        fromJson(await this.#page(serving, at, request)) as RecordPage
+      return movedPage(layouts, routing, shard, read).then(toJson)
     })
   }
 
-  async #page(serving: ServingShards, shard: ShardId, request: RecordRequest): Promise<RecordPage> {
+  async #page(serving: ServingShards, shard: ShardId, request: RecordRequest): Promise<Uint8Array> {
     checkInteger('the shard', shard, 0, serving.shards - 1, 'INVALID_ARGUMENT')
     if (await this.#store.exists(this.#left())) return this.#ask(serving, shard, request)
-    return { documents: [], oversized: [] }
+    return toJson({ documents: [], oversized: [] })
   }
 
   async #fit(serving: ServingShards, growths: readonly number[]): Promise<object> {
     const sizes = Array.from({ length: serving.shards }, () => 0)
     await inGroups([...sizes.keys()], async (shard) => {
-      const bytes = await this.#ask<number>(serving, shard, { op: 'fit', growths: [] })
+      const bytes = fromJson(await this.#ask(serving, shard, { op: 'fit', growths: [] })) as number
       sizes[shard] = bytes + (growths[shard] ?? 0)
     })
     await serving.checkSizes(sizes, this.#left())
@@ -115,7 +133,7 @@ class RecordCall {
           const part = { ...request, documents: [...documents.values()], resendsRest: true }
           const result =
             empty === undefined
-              ? await this.#ask<WriteResult>(serving, shard, part)
+              ? (fromJson(await this.#ask(serving, shard, part)) as WriteResult)
               : planWrites(empty, { ...part, type: 'write' })
           const positions = [...documents.keys()]
           for (const [index, outcome] of result.outcomes.entries()) {
@@ -139,16 +157,12 @@ class RecordCall {
     )
   }
 
-  async #ask<Response>(
-    { send }: ServingShards,
-    shard: ShardId,
-    request: RecordRequest,
-  ): Promise<Response> {
+  #ask({ send }: ServingShards, shard: ShardId, request: RecordRequest): Promise<Uint8Array> {
     // Never retry a write, because the retry could overwrite what a command has written since the
     // first attempt.
     const options = { ...this.#left(), once: request.op === 'write' }
     const message = tagged(TAGS.recordAdmin, toJson(request))
-    return fromJson(await send(shard, message, options)) as Response
+    return send(shard, message, options)
   }
 
   #left(): CallOptions {

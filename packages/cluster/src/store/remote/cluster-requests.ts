@@ -2,6 +2,7 @@
 // the permission check, and calls the matching method of `cluster.admin`.
 import { QuorateError, checkId, decodeUtf8, isId } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
+import type { ClientOperation } from '../../api/status.ts'
 import { operatorStatus } from '../../sets/operator-status.ts'
 import type { KeylessCluster } from '../../sets/operator-status.ts'
 import { checkSize } from './protocol.ts'
@@ -31,6 +32,7 @@ export interface ClusterAction {
     | 'reshard'
     | 'forget'
     | 'abandonRestore'
+    | 'reportProgress'
   /**
    * Whether the request changes nothing. This is true only for `status` and `placement`. `verify`
    * is not read-only, because it writes to every shard's log even if its `restore` option is false.
@@ -65,6 +67,7 @@ export interface ClusterRequest extends Pick<ClusterAction, 'operation' | 'host'
    * because that timeout has a maximum that may be too short.
    */
   readonly verifyMs?: number | undefined
+  readonly work?: ClientOperation | undefined
 }
 
 type Run = (
@@ -96,6 +99,8 @@ const OPERATIONS: Readonly<Record<ClusterAction['operation'], Run>> = {
   reshard: ({ admin }, { count, name, force }, options) =>
     admin.reshard(count as number, { ...options, store: name, force }),
   abandonRestore: ({ admin }, _, options) => admin.abandonRestore(options),
+  reportProgress: ({ admin }, { work }, options) =>
+    admin.reportProgress(work as ClientOperation, options),
   forget: ({ admin }, { name }, options) => admin.forget(name as string, options),
 }
 

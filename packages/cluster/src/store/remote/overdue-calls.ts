@@ -66,8 +66,16 @@ export class OverdueCalls {
   /**
    * Sends a batch of commands or a query. `respond` can be called twice: first with a timeout
    * error, and then with a successful response that has arrived late.
+   *
+   * @param routed - the routed call of a query. It has its own timer, and may be retried before the
+   *   connection has reported the timeout.
    */
-  send(link: Link<StoreRequest, StoreWelcome>, request: StoreRequest, respond: Respond): void {
+  send(
+    link: Link<StoreRequest, StoreWelcome>,
+    request: StoreRequest,
+    respond: Respond,
+    routed?: Attempts,
+  ): void {
     const call = this.#take(request) ?? new Call(this.#clock)
     if (call.response !== undefined) return respond(call.response)
     call.dueMs = this.#clock.now() + request.timeoutMs
@@ -80,11 +88,17 @@ export class OverdueCalls {
         call.response = reply
         return call.respond(reply)
       }
-      const isPending = call.unanswered.length > 0
-      if (isPending) this.#calls.set(identityOf(request), call)
-      respond(reply, isPending)
+      respond(reply, this.#keepIfPending(request, call))
     }
+    if (routed !== undefined) routed.onTimeout = () => void this.#keepIfPending(request, call)
     link.send(request, '', onReply, call)
+  }
+
+  /** Keeps a call for its next attempt if its request is still pending, and returns whether it is. */
+  #keepIfPending(request: StoreRequest, call: Call): boolean {
+    const isPending = call.unanswered.length > 0
+    if (isPending) this.#calls.set(identityOf(request), call)
+    return isPending
   }
 
   #take(request: StoreRequest): Call | undefined {

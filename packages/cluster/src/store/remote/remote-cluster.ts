@@ -51,6 +51,9 @@ export async function connectCluster(
       change({ operation: 'reshard', count, name: within?.store, force: within?.force }, within),
     forget: (name, within) => change({ operation: 'forget', name }, within),
     abandonRestore: (within) => ask({ operation: 'abandonRestore' }, within),
+    async reportProgress(work, within) {
+      await ask({ operation: 'reportProgress', work }, within)
+    },
     async verify({ restore = true, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = {}) {
       // The host applies `timeoutMs` separately to reading the shard map and to verifying each
       // store, so the request's own timeout must be the sum of those timeouts.

@@ -6,9 +6,8 @@ import { linesOf, messageOf } from '@quorate/runtime/internal'
 import { toJson } from '../../protocol/sections.ts'
 import type { AdminLink } from '../admin-link.ts'
 import { protocolOf } from '../form-protocol.ts'
-import type { KeyRange } from '../keys/key-range.ts'
 import { answerRecords } from '../records/shard-records.ts'
-import { storeRecords } from '../records/store-records.ts'
+import { inJson, storeRecords } from '../records/store-records.ts'
 import type { AdminAccess } from '../store-access.ts'
 import { TAGS } from '../tags.ts'
 import { cancelShardTimer, listShardTimers } from '../timers/shard-timers.ts'
@@ -29,7 +28,12 @@ export function localAdmin(store: LocalStore, clock: Clock): AdminLink {
   return {
     hasRecords: protocolOf(store.spec).hasRecords,
     timers: new StoreTimers(access),
-    records: storeRecords(access),
+    records: inJson(storeRecords(access)),
+    clock,
+    get shards() {
+      return store.spec.partitioner.shards
+    },
+    layouts: access.routes.layouts,
     locate: (key) => store.spec.partitioner.shardOf(key),
   }
 }
@@ -52,6 +56,6 @@ async function answer(store: LocalStore, shard: ShardId, request: Uint8Array): P
   if (tag === TAGS.listTimers) return listShardTimers(replica, program, body, {})
   if (tag === TAGS.cancelTimer) return cancelShardTimer(program, body, {})
   if (tag === TAGS.commands) return messageOf(await submit(linesOf(body)))
-  const keys = { list: async (range: KeyRange) => store.listKeys(range, [local]) }
+  const keys = store.keysOf(local)
   return answerRecords({ replica, program, keys, whileServing: (read) => read }, body, {})
 }

@@ -3,7 +3,12 @@
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AGAIN, LocalProgram, refuseInternal, sizeOver } from '@quorate/runtime/internal'
-import type { KeyRange, StoreKeysPage } from '../keys/key-range.ts'
+import { memoized } from '../../memoized.ts'
+import { keyAt, planOf } from '../keys/each-plan.ts'
+import type { EachPlan } from '../keys/each-plan.ts'
+import type { EachRange, StoreKeysPage } from '../keys/key-range.ts'
+import { merged } from '../keys/merged-pages.ts'
+import { ShardKeys } from '../keys/shard-keys.ts'
 import { eachPageOf } from '../keys/store-each.ts'
 import type { Subscriber } from '../queries/watch-results.ts'
 import { checkSize } from '../remote/protocol.ts'
@@ -16,6 +21,8 @@ import type { LocalContext } from '@quorate/runtime/internal'
 export type TestContext = Pick<LocalContext, 'clock' | 'random' | 'onFailure'>
 
 export class LocalStore {
+  /** Returns the sorted keys of a shard. */
+  readonly keysOf: (local: LocalProgram) => ShardKeys
   spec: StoreSpec
   /** The shards that exist so far. A shard is created when it is first used. */
   shards: Map<ShardId, LocalProgram> = new Map()
@@ -26,6 +33,7 @@ export class LocalStore {
   constructor(spec: StoreSpec, context: TestContext) {
     this.spec = spec
     this.#context = context
+    this.keysOf = memoized(({ machine }) => new ShardKeys(machine, context.clock))
   }
 
   /**
@@ -45,7 +53,7 @@ export class LocalStore {
         query: async (shard, query) => this.#query(user, shard, sized([query])[0]),
         subscribe: (shard, query, subscriber) =>
           this.#subscribe(() => this.#query(user, shard, query), subscriber),
-        listKeys: async (range) => this.listKeys(range, [...this.shards.values()]),
+        listKeys: (range) => this.#list(planOf(range)),
         queryEach: async (range, query) => this.#each(user, range, sized([query])[0]),
       })
     this.#clients.set(user, client)
@@ -114,18 +122,31 @@ export class LocalStore {
     return this.programOf(shard).machine.answer(JSON.parse(checked) as never)
   }
 
-  #each(user: string | undefined, range: KeyRange, query: string): string {
+  async #each(user: string | undefined, range: EachRange, query: string): Promise<string> {
     const { program, partitioner } = this.spec
     const [checked, target] = user === undefined ? [query] : checkedQuery(query, user)
     if (target !== undefined) refuseInternal(program, target.name ?? '')
-    const listed = this.listKeys(range, [...this.shards.values()])
+    const plan = planOf(range)
+    const listed = await this.#list(plan)
     const answer = (key: string): string =>
       this.programOf(partitioner.shardOf(key)).machine.answer({
         ...JSON.parse(checked),
         key,
         each: range.prefix,
+        within: plan.within,
       } as never)
-    return eachPageOf(listed, listed.keys.map(answer))
+    const keys = listed.keys.map((position) => keyAt(plan, position))
+    return eachPageOf(listed, keys.map(answer), plan, keys)
+  }
+
+  async #list(plan: EachPlan): Promise<StoreKeysPage> {
+    const { within } = plan
+    let page: StoreKeysPage = { keys: [] }
+    for (const local of this.shards.values()) {
+      const own = within ? local.listEntries({ ...plan, within }) : this.keysOf(local).list(plan)
+      page = merged(page, await own, plan)
+    }
+    return page
   }
 
   #subscribe(run: () => string, subscriber: Subscriber): Unsubscribe {
@@ -135,14 +156,6 @@ export class LocalStore {
     run()
     this.#context.clock.defer(() => this.#listeners.has(update) && update())
     return this.onChange(update)
-  }
-
-  listKeys({ prefix, after, limit }: KeyRange, shards: readonly LocalProgram[]): StoreKeysPage {
-    const all = shards
-      .flatMap(({ machine: { records } }) => [...records.keys()].filter((key) => records.has(key)))
-      .filter((key) => key.startsWith(prefix) && (after === undefined || key > after))
-    const keys = all.sort().slice(0, limit)
-    return all.length > limit ? { keys, next: keys.at(-1) as string } : { keys }
   }
 }
 

@@ -51,7 +51,8 @@ export interface TestStoreOptions<Definition extends StoreDefinition> {
 export interface TestControls<Definition extends StoreDefinition> {
   /**
    * Returns a client that calls as a remote user. Commands and queries see `user` as `this.user`,
-   * and internal commands and queries are refused.
+   * and internal commands and queries are refused. As for an end user, `this.call` needs the store's
+   * option `allowCall`.
    */
   as(user: string): ClientOf<Definition>
   /**

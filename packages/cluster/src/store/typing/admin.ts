@@ -175,6 +175,75 @@ export interface DeleteRecordOptions extends CallOptions {
 }
 
 /**
+ * A record as {@link StoreAdmin.exportRecords} yields it. Its JSON is a line of the CLI's files.
+ *
+ * @typeParam State - the type that the state has in the record's `version`
+ */
+export interface ExportedRecord<State = Record<string, unknown>> extends Omit<
+  StoreRecord<State>,
+  'etag'
+> {
+  /** With `forEdit`, identifies the version and state that were read. */
+  readonly etag?: string | undefined
+  /** Without `forEdit`, the record's timers and tasks, which run wherever they are imported. */
+  readonly timers?: unknown
+  /** The fields of `perKey` that a command has deleted. */
+  readonly removed?: unknown
+}
+
+/** How far an import or export is. */
+export interface TransferProgress {
+  /** An import first checks all records, and then writes them. */
+  readonly phase: 'check' | 'write' | 'export'
+  /** The number of records that this phase has handled. */
+  readonly records: number
+  /** The part of this phase that is done, from 0 to 1. It is unknown during the check. */
+  readonly progress?: number | undefined
+}
+
+/** Options of {@link StoreAdmin.exportRecords}. `timeoutMs` applies to each page of records. */
+export interface ExportRecordsOptions extends CallOptions {
+  /** Selects the records whose keys have this prefix. */
+  readonly prefix?: string | readonly KeyPart[] | undefined
+  /** Gives each record an `etag` instead of `timers`, so that an import detects later changes. */
+  readonly forEdit?: boolean | undefined
+  /** Called after each page of records. */
+  readonly onProgress?: ((progress: TransferProgress) => void) | undefined
+}
+
+/**
+ * The records for {@link StoreAdmin.importRecords}, which reads them more than once: an array, the
+ * result of {@link StoreAdmin.exportRecords}, or a function that starts a new reading, such as a
+ * generator function.
+ */
+export type RecordSource =
+  | Iterable<RecordWrite | ExportedRecord<object>>
+  | AsyncIterable<RecordWrite | ExportedRecord<object>>
+  | (() =>
+      | Iterable<RecordWrite | ExportedRecord<object>>
+      | AsyncIterable<RecordWrite | ExportedRecord<object>>)
+
+/** Options of {@link StoreAdmin.importRecords}. `timeoutMs` applies to each batch of records. */
+export interface ImportRecordsOptions extends PutRecordOptions {
+  /** Checks the records and counts the changes, but writes no record. */
+  readonly dryRun?: boolean | undefined
+  /** Called after each batch of records. */
+  readonly onProgress?: ((progress: TransferProgress) => void) | undefined
+}
+
+/** The result of {@link StoreAdmin.importRecords}. */
+export interface ImportTotals {
+  /** The number of records that were read. */
+  readonly records: number
+  /** The number of keys that had no record. */
+  readonly created: number
+  /** The number of records that have replaced a different record. */
+  readonly replaced: number
+  /** The number of records that were already stored. */
+  readonly unchanged: number
+}
+
+/**
  * Manages the timers, tasks and records of a custom store. See {@link storeAdmin}.
  *
  * A call that fails with `OUTCOME_UNKNOWN` or `ABORTED` may have taken effect. The methods for
@@ -239,4 +308,29 @@ export interface StoreAdmin {
    * @throws `CONFLICT` if the `etag` does not match.
    */
   deleteRecord(key: string | readonly KeyPart[], options?: DeleteRecordOptions): Promise<boolean>
+  /**
+   * Reads all records, in no particular order. Commands continue meanwhile, so the records are not
+   * a snapshot of one moment. Each loop over the result reads the store again.
+   *
+   * @typeParam State - the expected type of the states, which is not checked at run time
+   * @throws `LIMIT_EXCEEDED` after the last record, if some were too large. `details.keys` lists
+   *   them.
+   */
+  exportRecords<State = Record<string, unknown>>(
+    options?: ExportRecordsOptions,
+  ): AsyncIterable<ExportedRecord<State>>
+  /**
+   * Checks all records against the store, and then reads them again to write them as
+   * {@link StoreAdmin.putRecord} does. A record with `timers` replaces the stored timers and tasks.
+   *
+   * The writes are not atomic. If the import fails with `details.hasWritten`, repeat it: records
+   * that are already stored count as unchanged. `details.index` is the position of a refused record.
+   * An aborted import waits for its requests in flight before it rejects.
+   *
+   * @throws `INVALID_ARGUMENT` if a record is invalid or has the state `null`, if a key occurs
+   *   twice, or if the records can be read only once.
+   * @throws `CONFLICT` or `LIMIT_EXCEEDED` like {@link StoreAdmin.putRecord}.
+   * @throws `NO_SPACE` if the records exceed the quota.
+   */
+  importRecords(records: RecordSource, options?: ImportRecordsOptions): Promise<ImportTotals>
 }

@@ -1,6 +1,6 @@
 // The types of `this` in commands, queries and migrations. A store defined with `initial` has one
 // state per shard, and a store defined with `perKey` has one record per key.
-import type { ShardId } from '@quorate/core'
+import type { KeyPart, ShardId } from '@quorate/core'
 import type { CommandContext, QueryContext } from '../definition.ts'
 import type {
   Accepting,
@@ -51,9 +51,18 @@ export interface TaskOptions<Done = string, Failed = string> {
   /**
    * The maximum number of attempts before the task fails. Pass `Infinity` to retry forever.
    *
-   * @defaultValue `10`
+   * @defaultValue `10`, or with `retryDelaysMs`, one more than the number of delays
    */
   readonly attempts?: number | undefined
+  /**
+   * The delay after each failed attempt, in milliseconds, such as `[60_000, 3_600_000]`. If
+   * `attempts` allows more retries, the last delay repeats.
+   *
+   * The list has 1 to 100 delays, each of at most 30 days.
+   *
+   * @defaultValue Delays that double from one second to five minutes, randomly shortened by up to half.
+   */
+  readonly retryDelaysMs?: readonly number[] | undefined
   /**
    * Time limit of each attempt, in milliseconds.
    *
@@ -165,6 +174,57 @@ export interface KeyMigrationContext<Commands = Unchecked> {
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Tasks - the signatures that `taskTypes` declares
+ * @typeParam Callee - the result of `this.call`
  */
-export interface KeyCommandContext<Commands = Unchecked, Tasks = Unchecked>
-  extends KeyQueryContext, KeyMigrationContext<Commands>, TaskStarter<Commands, Tasks> {}
+export interface KeyCommandContext<Commands = Unchecked, Tasks = Unchecked, Callee = Unchecked>
+  extends KeyQueryContext, KeyMigrationContext<Commands>, TaskStarter<Commands, Tasks> {
+  /**
+   * Returns the commands and queries of another record with the same hash tag, including the
+   * internal ones. They run synchronously, and their changes commit together with this command.
+   *
+   * Arguments and results are copies. If a called function throws, its changes are undone, and this
+   * command may catch the error. The errors below fail the whole command, even if it catches them.
+   *
+   * @throws `INVALID_ARGUMENT` if the keys do not have the same hash tag, or a command of that key
+   *   is already running.
+   * @throws `UNAUTHORIZED` if the caller needs the store's option `allowCall`, and is not allowed.
+   * @throws `LIMIT_EXCEEDED` beyond a depth of 8, 100 records, 1,000 calls, or 16 MiB of records on
+   *   disk.
+   * @throws `NOT_SUPPORTED` if the record's migration fails, or the store's partitioner could
+   *   separate a hash tag.
+   *
+   * @example
+   * ```ts
+   * import { defineStore } from '@quorate/cluster'
+   *
+   * const accounts = defineStore({
+   *   name: 'accounts',
+   *   perKey: { cents: 0 },
+   *   commands: {
+   *     // For keys such as '{acme}/ada' and '{acme}/bob'.
+   *     transfer(account, to: string, cents: number) {
+   *       account.cents -= cents
+   *       this.call(to).deposit(cents)
+   *     },
+   *     deposit(account, cents: number) {
+   *       account.cents += cents
+   *     },
+   *   },
+   *   internal: ['deposit'],
+   * })
+   * ```
+   */
+  call(key: string | readonly KeyPart[]): Callee
+}
+
+/** A use of `this.call`, as passed to the option `allowCall` of `defineStore`. */
+export interface RecordCall {
+  /** The user for whom the outermost command runs. */
+  readonly user: string | undefined
+  /** The key of the calling record. */
+  readonly from: string
+  /** The key of the called record. */
+  readonly key: string
+  /** The name of the called command or query. */
+  readonly name: string
+}

@@ -75,6 +75,20 @@ export type Signatures<Functions, Schemas, State, AreQueries = false> = {
     : never
 } & {}
 
+/**
+ * The result of `this.call`: the given {@link Signatures} without their state parameter.
+ *
+ * @internal
+ */
+export type Callee<Functions> = {
+  readonly [Name in keyof Functions]: Functions[Name] extends (
+    state: never,
+    ...args: infer Args
+  ) => infer Result
+    ? (...args: Args) => Result
+    : never
+} & {}
+
 type SignatureRule<Args, Result> = [Args] extends [AsJson<Args>]
   ? [Result] extends [AsJson<Result>]
     ? unknown

@@ -14,10 +14,12 @@ import type {
   KeyCommandContext,
   KeyMigrationContext,
   KeyQueryContext,
+  RecordCall,
   ShardCommandContext,
   ShardQueryContext,
 } from './contexts.ts'
 import type {
+  Callee,
   FunctionRules,
   Inferred,
   SchemaRules,
@@ -25,6 +27,7 @@ import type {
   TaskRules,
   UncheckedFunctions,
 } from './functions.ts'
+import type { IndexSelections } from './indexes.ts'
 import type { TaskTypes } from './task-types.ts'
 import type { AsJson, Mistake } from './values.ts'
 
@@ -87,6 +90,7 @@ export interface StoreDeclaration<
   Internal,
   Tasks,
   Schemas,
+  Indexes = unknown,
 > extends Omit<
   DefineStoreOptions<unknown, unknown, unknown>,
   'initial' | 'commands' | 'queries' | 'schemas' | 'migrations'
@@ -112,7 +116,19 @@ export interface StoreDeclaration<
   readonly commands: Commands &
     InferNames<CommandName> &
     IfPerKey<PerKey, NoInfer<FunctionRules<Commands, Schemas>>> &
-    IfPerKey<PerKey, ThisType<KeyCommandContext<Inferred<Commands, CommandName>, Tasks>>> &
+    IfPerKey<
+      PerKey,
+      ThisType<
+        KeyCommandContext<
+          Inferred<Commands, CommandName>,
+          Tasks,
+          Callee<
+            Signatures<Inferred<Commands, CommandName>, Schemas, State> &
+              Signatures<Inferred<Queries, QueryName>, Schemas, State, true>
+          >
+        >
+      >
+    > &
     ThisType<
       IfPerKey<
         PerKey,
@@ -135,12 +151,38 @@ export interface StoreDeclaration<
         ThisType<IfPerKey<PerKey, KeyQueryContext, ShardQueryContext>>)
     | undefined
   /**
-   * The names of the commands and queries that only timers, tasks and hosts may call. Remote
-   * clients are refused.
+   * Secondary indexes for `each`, as in `{ byStatus: ['tenant', 'status', 'createdAt'] }`. Requires
+   * `perKey`.
+   *
+   * A store has at most 32 indexes. Each lists up to eight fields, such as `'status'` or
+   * `'author.id'`. One of them may be an array, as in `'tags[]'`. Values are ordered as `null`,
+   * `false`, `true`, numbers and strings, and a missing value counts as `null`.
+   *
+   * A change of this option needs no new `version`. To replace an index without errors, add the new
+   * one to the hosts, deploy the clients, and then remove the old one.
+   *
+   * @displayType `{ [name: string]: string[] }`
+   */
+  readonly indexes?:
+    | (Indexes & IfPerKey<PerKey, unknown, Mistake<'indexes need perKey'>>)
+    | undefined
+  /**
+   * The names of the commands and queries that only timers, tasks, hosts and `this.call` may call.
+   * Remote clients are refused.
    *
    * @displayType `string[]`
    */
   readonly internal?: readonly Internal[] | undefined
+  /**
+   * Decides whether a command may use `this.call` on behalf of an end user, or of a client of
+   * `serveStores` with `allow`. Requires `perKey`.
+   *
+   * The function must be synchronous, and only `true` allows a call. It also covers the timers and
+   * task outcomes that such a caller has started. It does not run for other callers.
+   *
+   * @defaultValue These calls fail with `UNAUTHORIZED`.
+   */
+  readonly allowCall?: ((call: RecordCall) => boolean) | undefined
   /**
    * The signatures of the store's tasks, as returned by `taskTypes`. The compiler uses them to
    * check tasks. Pass the implementations to `withTasks`.
@@ -227,13 +269,15 @@ export type Defined<
   Internal,
   Tasks,
   Schemas,
+  Indexes,
 > = IfPerKey<
   PerKey,
   PerKeyDefinition<
     Signatures<Inferred<Commands, CommandName>, Schemas, State>,
     Signatures<Inferred<Queries, QueryName>, Schemas, State, true>,
     Internal,
-    Tasks
+    Tasks,
+    IndexSelections<PerKey, Indexes>
   >,
   StoreDefinition<
     Commands,

@@ -1,10 +1,10 @@
 // `quorate reshard`: changes the number of shards of the keys or of a custom store, while it serves.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Reshard } from '@quorate/cluster'
+import type { OperationStatus, Reshard } from '@quorate/cluster'
 import { RESHARD_SHARDS_MAX, reshardsOf, subjectOf } from '@quorate/cluster/internal'
 import type { Command } from 'commander'
 import { Option } from 'commander'
-import { createProgress } from '../../output/progress.ts'
+import { createProgress, withTimeLeft } from '../../output/progress.ts'
 import { printResult } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { integer, withClient, withCluster } from '../options/options.ts'
@@ -13,8 +13,8 @@ import type { WaitOptions } from './wait.ts'
 import { withWait } from './wait.ts'
 
 const LOOK_MS = 200
-/** The status asks every host, so the cause of a delay is read less often. */
-const LOOKS_PER_STATUS = 25
+/** The status asks every host, so the remaining time and the cause of a delay are read less often. */
+const LOOKS_PER_STATUS = 5
 
 interface ReshardFlags extends WaitOptions {
   readonly store?: string
@@ -71,6 +71,7 @@ async function untilComplete(
   const { json, store, timeout, deadline = Infinity } = flags
   const progress = createProgress(json !== true)
   let stuck: string | undefined
+  let operation: OperationStatus | undefined
   try {
     for (let looks = 1; ; looks++) {
       const result = await readResult(client, shards, flags)
@@ -80,6 +81,9 @@ async function untilComplete(
         stuck = status?.jobs?.find(
           ({ subject }) => subject === `reshard of ${subjectOf(store)}`,
         )?.stuck
+        operation = status?.operations?.find(
+          ({ kind, subject }) => kind === 'reshard' && subject === subjectOf(store),
+        )
       }
       const text = textOf(result) + (stuck === undefined ? '' : `; stuck: ${stuck}`)
       if (performance.now() >= deadline)
@@ -87,7 +91,7 @@ async function untilComplete(
           'unknown',
           `not complete within ${timeout} ms: ${text}${result.paused ? '' : '; the cluster continues'}`,
         )
-      progress.update(() => text)
+      progress.update(() => withTimeLeft(text, operation))
       await sleep(LOOK_MS)
     }
   } finally {

@@ -19,10 +19,12 @@ import {
   storesOf,
   taskLines,
   idempotencyLines,
+  indexRows,
 } from '../../membership/stores.ts'
 import { leaderZoneLines, zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownRange } from '../../output/keys.ts'
+import { percent, timeLeft } from '../../output/progress.ts'
 import { counted, printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withCluster } from '../options/options.ts'
@@ -248,7 +250,14 @@ function storeLines(status: KvStatus): readonly string[] {
         ...failedTimerLines(status),
         ...taskLines(status),
         ...idempotencyLines(status),
+        ...indexLines(status),
       ]
+}
+
+function indexLines(status: KvStatus): readonly string[] {
+  const rows = indexRows(status)
+  const title = ['store', 'index', 'fields', 'entries', 'bytes', 'state']
+  return rows.length === 0 ? [] : ['', ...table([title, ...rows])]
 }
 
 /** Names the groups that the cluster does not manage, after an empty line. */
@@ -270,11 +279,22 @@ export function jobLines(title: string, jobs: KvStatus['jobs'] = []): string[] {
   const rows = jobs.map(({ kind, subject, detail, step, progress, stuck }) => [
     subject,
     kind,
-    `${Math.floor(100 * progress)}%`,
+    percent(progress),
     stuck === undefined ? step : `stuck: ${stuck}`,
     detail,
   ])
   return rows.length === 0 ? [] : [title, ...table(rows), '']
+}
+
+function operationLines({ operations = [] }: KvStatus): string[] {
+  const rows = operations.map(({ kind, subject, host, step, progress, remainingMs }) => [
+    host === undefined ? subject : `${subject} on host ${host}`,
+    kind,
+    step,
+    percent(progress),
+    timeLeft(remainingMs),
+  ])
+  return rows.length === 0 ? [] : ['operations', ...table(rows), '']
 }
 
 /** The status as tables of hosts and shards. */
@@ -326,7 +346,7 @@ export function statusLines(status: KvStatus): string[] {
     ? counted(storesOf(status).length, 'custom store')
     : `${counted(status.shards.length, 'shard')}, ${bound}${counted(keys, 'key')}`
   const header = ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range]
-  const jobs = jobLines('jobs', status.jobs)
+  const jobs = [...jobLines('jobs', status.jobs), ...operationLines(status)]
   return [
     `cluster ${status.cluster}, ${contents}`,
     '',

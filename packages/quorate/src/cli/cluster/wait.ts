@@ -1,11 +1,12 @@
 // --wait of the commands that move replicas: shows what is left and what blocks it, until the moves are complete or
 // --timeout has passed.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { KvStatus } from '@quorate/kv'
 import type { Command } from 'commander'
 import { missingQuorums } from '../../membership/availability.ts'
 import { unavailableSets } from '../../membership/sets.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { createProgress } from '../../output/progress.ts'
+import { createProgress, withTimeLeft } from '../../output/progress.ts'
 import type { ClientOptions, OperatorClient } from '../options/options.ts'
 
 const LOOK_MS = 500
@@ -47,8 +48,19 @@ export async function blockedMoves(
   withSets: boolean = false,
 ): Promise<string | undefined> {
   if (shards.length === 0 && !withSets) return undefined
-  // This only explains a delay: a host that is slow to answer must not fail the command.
-  const status = await client.status({ timeoutMs: STATUS_MS }).catch(() => undefined)
+  return blockedIn(await statusOf(client), shards, withSets)
+}
+
+/** The status only explains a delay, so a host that is slow to respond must not fail the command. */
+function statusOf(client: OperatorClient): Promise<KvStatus | undefined> {
+  return client.status({ timeoutMs: STATUS_MS }).catch(() => undefined)
+}
+
+function blockedIn(
+  status: KvStatus | undefined,
+  shards: readonly number[],
+  withSets: boolean,
+): string | undefined {
   if (status === undefined) return undefined
   const moving = status.shards.filter(({ shard }) => shards.includes(shard))
   return missingQuorums(status, moving) ?? (withSets ? unavailableSets(status) : undefined)
@@ -71,7 +83,8 @@ export async function untilMoved(
       left.shards.length > 0 || left.map === true || left.sets === true;
       left = await pending()
     ) {
-      const blocked = await blockedMoves(client, left.shards, left.sets)
+      const status = await statusOf(client)
+      const blocked = blockedIn(status, left.shards, left.sets === true)
       const map = await client.admin.placement({ timeoutMs: STATUS_MS }).catch(() => undefined)
       const paused = map?.paused === true && 'new moves are paused until "plan resume"'
       const text = [left.text, blocked, paused].filter(Boolean).join('; ')
@@ -79,7 +92,10 @@ export async function untilMoved(
         const message = `not complete within ${timeout} ms: ${text}; the cluster keeps trying, see "plan"`
         throw new CommandEnd(blocked === undefined ? 'unknown' : 'unavailable', message)
       }
-      progress.update(() => text)
+      const copies = (status?.operations ?? [])
+        .filter(({ kind }) => kind === 'move')
+        .map((move) => withTimeLeft(`${move.step} on host ${move.host}`, move))
+      progress.update(() => [text, ...copies].join('; '))
       await sleep(LOOK_MS)
     }
   } finally {

@@ -6,6 +6,7 @@ import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
 import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
+import { Announcement } from '../options/announcement.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
 import { amount, listing, printWarnings } from './backup-listing.ts'
@@ -89,6 +90,7 @@ async function backUpTo(file: string, options: BackupFlags & { compress: boolean
   let done: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
   const progress = createProgress(options.json !== true)
   await withConnection(options, async (client) => {
+    using announcement = new Announcement(options, 'backup', 'the cluster')
     let record: (() => Promise<void>) | undefined
     await writeWhole(file, async function* (signal) {
       const { skip, compress, timeout: timeoutMs } = options
@@ -102,8 +104,12 @@ async function backUpTo(file: string, options: BackupFlags & { compress: boolean
         deferRecord: (deferred) => (record = deferred),
       })) {
         written += chunk.length
+        const step = `reading ${done.current?.section ?? 'the cluster'}`
+        announcement.update(step, done.current?.progress)
         progress.update(
-          () => `${counted(done.entries, 'key')}, ${(written / 1e6).toFixed(0)} MB written`,
+          () =>
+            `${counted(done.entries, 'key')}, ${(written / 1e6).toFixed(0)} MB written, ${step}`,
+          done.current?.progress,
         )
         yield chunk
       }

@@ -8,12 +8,17 @@ import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
 import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
+import { Announcement } from '../options/announcement.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
 
 /** The keys are already exported, so the check for other data does not wait long. */
 const CHECK_MS = 5_000
+/** Lines are written in chunks of this many characters, because each write costs more than a line. */
+const CHUNK_LENGTH = 65_536
+/** The total is requested only after this many keys, because a short export shows no progress. */
+const LONG_KEYS = 10_000
 
 export function addExport(program: Command): void {
   withClient(
@@ -37,15 +42,29 @@ async function exportTo(file: string, options: ClientOptions & { prefix?: string
   const { prefix, timeout: timeoutMs } = options
   await confirmReplacing(options, file)
   const progress = createProgress(options.json !== true)
+  using announcement = new Announcement(options, 'export', 'the keys')
   let count = 0
+  let total: number | undefined
   const warnings = await withConnection(options, async (client) => {
     const lines = async function* (signal: AbortSignal): AsyncGenerator<string> {
       const range = prefix === undefined ? {} : { prefix }
+      let chunk = ''
       for await (const entry of client.scan({ ...range, lifetimes: true, timeoutMs, signal })) {
-        count++
-        progress.update(() => `${count.toLocaleString('en')} keys`)
-        yield `${jsonLine(entryAsJson(entry))}\n`
+        if (++count === LONG_KEYS)
+          totalOf(client, prefix).then(
+            (keys) => (total = keys),
+            () => {},
+          )
+        chunk += `${jsonLine(entryAsJson(entry))}\n`
+        if (chunk.length < CHUNK_LENGTH) continue
+        // Keys may have been added since the total was read.
+        const part = total !== undefined && count <= total ? count / total : undefined
+        progress.update(() => `${count.toLocaleString('en')} keys`, part)
+        announcement.update('reading', part)
+        yield chunk
+        chunk = ''
       }
+      if (chunk !== '') yield chunk
     }
     await writeWhole(file, lines)
     return omissionsOf(client)
@@ -86,4 +105,10 @@ async function omissionsOf(client: KvClient): Promise<readonly string[]> {
     if (error.code === 'NOT_SUPPORTED') return []
     return [`the export has only keys, and could not check for other data: ${error.message}`]
   }
+}
+
+/** The status has the number of all keys, which saves a second scan. */
+async function totalOf(client: KvClient, prefix: string | undefined): Promise<number> {
+  if (prefix !== undefined) return client.count({ prefix })
+  return (await client.status()).shards.reduce((sum, { keys }) => sum + keys, 0)
 }

@@ -18,6 +18,7 @@ import type { Lines } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import type { FileOptions, GoOnOptions } from './load-options.ts'
 import { leftOutOf, readOptions, withFile, withGoingOn } from './load-options.ts'
+import { Announcement } from '../options/announcement.ts'
 import { withClient, withConnection } from '../options/options.ts'
 
 interface LoadCommandOptions extends GoOnOptions, FileOptions, EntryOptions {
@@ -105,6 +106,9 @@ async function run(
   const interrupted = untilInterrupted()
   const started = performance.now()
   const repeated = new RepeatedKeys()
+  const shown = createProgress(options.json !== true)
+  using announcement =
+    options.dryRun === true ? undefined : new Announcement(options, 'import', 'the keys')
   const load = (store: Pick<BasicKv, 'put'>): Promise<LoadProgress> =>
     runLoad(targetOf(store), source, {
       entryOf(record) {
@@ -115,7 +119,13 @@ async function run(
       isDryRun: options.dryRun === true,
       read: { ...readOptions(options), expected: fieldsOfEntries(entries) },
       leftOut,
-      progress: createProgress(options.json !== true),
+      progress: {
+        update(text, progress) {
+          announcement?.update('writing', progress)
+          shown.update(text, progress)
+        },
+        end: () => shown.end(),
+      },
       inFlight: options.inFlight,
       timeoutMs: options.timeout,
       from: options.from,

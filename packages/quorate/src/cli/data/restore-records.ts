@@ -1,5 +1,11 @@
 // restore --stores: restores records of custom stores one by one, and leaves all other data as it is.
-import { BackupJob, checksumOf, recordsOfBackup, verifyBackup } from '@quorate/cluster/internal'
+import {
+  BackupJob,
+  checksumOf,
+  importedRecord,
+  recordsOfBackup,
+  verifyBackup,
+} from '@quorate/cluster/internal'
 import type { BackupSource } from '@quorate/kv'
 import { shownPrefix } from '../../output/keys.ts'
 import { printResult } from '../../output/report.ts'
@@ -28,7 +34,8 @@ export async function restoreRecords(
     transfers.push({
       store,
       async *read() {
-        for await (const document of documents()) yield { document, where: `store ${store}` }
+        for await (const document of documents())
+          yield { ...importedRecord(document), where: `store ${store}` }
       },
     })
   }

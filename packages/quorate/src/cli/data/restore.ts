@@ -5,10 +5,11 @@ import { inspectBackup } from '@quorate/kv'
 import type { BackupProgress, BackupSource } from '@quorate/kv'
 import { withRereadable } from '../../import/files/rereadable.ts'
 import { confirm } from '../../output/confirm.ts'
-import { createProgress, timeLeft } from '../../output/progress.ts'
+import { createProgress } from '../../output/progress.ts'
 import { printNote, printResult } from '../../output/report.ts'
 import { CommandEnd, exitOf } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
+import { Announcement } from '../options/announcement.ts'
 import { withCluster, withConnection } from '../options/options.ts'
 import { amount, discardListing, listing, printWarnings } from './backup-listing.ts'
 import { restoreRecords } from './restore-records.ts'
@@ -65,8 +66,15 @@ async function restoreFile(file: string, options: RestoreFlags): Promise<void> {
       // Both passes read this file, even if a new backup takes its name meanwhile.
       const handle = await open(path)
       const verb = options.stores === undefined ? 'checked' : 'read'
+      // The records of single stores are announced store by store.
+      using announcement =
+        options.stores === undefined
+          ? new Announcement(options, 'restore', 'the cluster')
+          : undefined
       const source: BackupSource = () =>
-        chunksOf(handle, size, isWriting ? 'restored' : verb, options)
+        chunksOf(handle, size, isWriting ? 'restored' : verb, options, (progress) =>
+          announcement?.update(isWriting ? 'writing' : 'checking', progress),
+        )
       try {
         if (options.stores !== undefined) await restoreRecords(source, file, options, signal)
         else await (options.dryRun === true ? dryRun(source, options, signal) : restore(source))
@@ -158,18 +166,17 @@ async function* chunksOf(
   size: number,
   verb: string,
   { json }: RestoreFlags,
+  onRead: (progress: number) => void,
 ): AsyncGenerator<Uint8Array> {
   const progress = createProgress(json !== true)
-  const started = performance.now()
   let read = 0
-  const text = (): string =>
-    `${(read / 1e6).toFixed(0)} MB ${verb}${timeLeft(read / size, (performance.now() - started) / 1_000)}`
   try {
     for (;;) {
       const { buffer, bytesRead } = await file.read(Buffer.alloc(CHUNK_BYTES), 0, CHUNK_BYTES, read)
       if (bytesRead === 0) return
       read += bytesRead
-      progress.update(text)
+      progress.update(() => `${(read / 1e6).toFixed(0)} MB ${verb}`, read / size)
+      onRead(read / size)
       yield buffer.subarray(0, bytesRead)
     }
   } finally {

@@ -23,15 +23,18 @@ export async function endUserOptions(flags: NodeOptions): Promise<EndUsersOption
   if (port === undefined || file === undefined) return undefined
   const exports = await importFile('--end-users-module', resolve(file))
   // The default export holds the exports of a CommonJS module.
-  const { authenticate, limits, strictErrors } = {
+  const { authenticate, allowIndex, limits, strictErrors } = {
     ...Object(exports['default']),
     ...exports,
   } as EndUsersOptions
   if (typeof authenticate !== 'function')
     throw invalid(`--end-users-module: ${file} must export a function authenticate(token)`)
+  if (allowIndex !== undefined && typeof allowIndex !== 'function')
+    throw invalid(`--end-users-module: the export allowIndex of ${file} must be a function`)
   return {
     port,
     authenticate,
+    allowIndex,
     limits,
     strictErrors,
     bind: flags.endUsersBind,

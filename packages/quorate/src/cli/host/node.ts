@@ -233,7 +233,7 @@ function withEndUsers(command: Command): Command {
     )
     .option(
       '--end-users-module <file>',
-      'a module that exports authenticate, and optionally limits',
+      'a module that exports authenticate, and optionally allowIndex and limits',
     )
     .option('--end-users-bind <address>', 'listen address of the end-user port (default: --bind)')
     .option(

@@ -40,7 +40,12 @@ export async function authorizationOf(options: SignInOptions): Promise<string | 
   // The variables can name both: a token needs no terminal.
   if (user !== undefined && (token === undefined || passwordFile !== undefined)) {
     const password = await readPassword(passwordFile, `password of ${user}`, '--password-file')
-    return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
+    return basicAuthorization(user, password)
   }
   return token === undefined ? undefined : `Bearer ${token}`
+}
+
+/** The header for a name and password. */
+export function basicAuthorization(user: string, password: string): string {
+  return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
 }

@@ -15,7 +15,7 @@ import type { CertificateFiles } from '../../tls/credentials.ts'
 import { readCertificates } from '../../tls/credentials.ts'
 import type { HostCredentials } from '../../membership/ask-host.ts'
 import type { SignInOptions } from './authorization.ts'
-import { authorizationOf, preferCredentialFlags } from './authorization.ts'
+import { authorizationOf, basicAuthorization, preferCredentialFlags } from './authorization.ts'
 import { notOnComposedStore } from './composed-store.ts'
 import { isComposed, reach } from './reach.ts'
 import type { Reached } from './reach.ts'
@@ -95,6 +95,17 @@ export function credentialsOf(options: ClientOptions): Promise<HostCredentials> 
     shownTo.set(options, credentials)
   }
   return credentials
+}
+
+/** The options of a command, with another user's name and password as its credentials. */
+export function signedInAs(options: ClientOptions, user: string, password: string): ClientOptions {
+  const changed = { ...options, user }
+  const authorization = basicAuthorization(user, password)
+  shownTo.set(
+    changed,
+    credentialsOf(options).then((credentials) => ({ ...credentials, authorization })),
+  )
+  return changed
 }
 
 const shownTo = new WeakMap<ClientOptions, Promise<HostCredentials>>()

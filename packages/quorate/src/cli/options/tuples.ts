@@ -21,6 +21,8 @@ export function withTuples(command: Command, ...names: readonly string[]): Comma
           at < 0 ? command.getOptionValue(name.slice(2)) : command.processedArgs[at]
         ) as string | undefined
         if (given === undefined || given === '') continue
+        // With an index, --after is a cursor.
+        if (name === '--after' && command.getOptionValue('index') !== undefined) continue
         const key = keyOf(given, command)
         const stored = name.endsWith('prefix') ? flatPrefix(key) : flatKey(key)
         if (at < 0) command.setOptionValue(name.slice(2), stored)

@@ -1,15 +1,17 @@
 // stores export and stores import: the records of a custom store as NDJSON.
 import type { Command } from 'commander'
-import { RECORD_BYTES_MAX } from '@quorate/cluster/internal'
+import { RECORD_BYTES_MAX, exportPages, recordLink, subjectOf } from '@quorate/cluster/internal'
 import { openSource } from '../../import/files/open-source.ts'
+import type { Source } from '../../import/files/open-source.ts'
 import { withRereadable } from '../../import/files/rereadable.ts'
 import { confirmReplacing, withOverwrite } from '../../output/confirm.ts'
 import { shownKey } from '../../output/keys.ts'
-import { createProgress, timeLeft } from '../../output/progress.ts'
+import { createProgress } from '../../output/progress.ts'
 import { counted, printNote, printResult, writeEscapedLine } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
+import { Announcement } from '../options/announcement.ts'
 import { withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
@@ -50,25 +52,22 @@ export function addExportAndImport(stores: Command): void {
 }
 
 async function exportTo(store: string, file: string, flags: ExportFlags): Promise<void> {
-  const scan = { op: 'scan', prefix: flags.prefix ?? '', forEdit: flags.forEdit === true } as const
+  const settings = { prefix: flags.prefix ?? '', forEdit: flags.forEdit === true }
   await confirmReplacing(flags, file)
   const progress = createProgress(flags.json !== true)
-  const startedMs = performance.now()
+  using announcement = new Announcement(flags, 'export', subjectOf(store))
   const oversized: string[] = []
   const isForTerminal = file === '-' && process.stdout.isTTY
   let count = 0
-  const status = (part: number): string =>
-    `${count.toLocaleString('en')} records${timeLeft(part, (performance.now() - startedMs) / 1_000)}`
-  await withStoreClient(store, flags, ({ records, description: { shards } }) =>
+  await withStoreClient(store, flags, ({ link }) =>
     writeWhole(file, async function* () {
-      let after: string | undefined
-      for (let shard = 0; shard < shards; shard += after === undefined ? 1 : 0) {
-        const page = await records({ ...scan, shard, after }, flags.timeout)
-        after = page.next
-        count += page.documents.length
+      const timed = recordLink(link, (request) => request(flags.timeout))
+      for await (const page of exportPages(timed, settings)) {
+        count += page.lines.length
         oversized.push(...page.oversized)
-        progress.update(() => status(shard / shards))
-        yield page.documents.map((document) => `${recordLine(document, isForTerminal)}\n`).join('')
+        progress.update(() => `${count.toLocaleString('en')} records`, page.progress)
+        announcement.update('reading', page.progress)
+        yield page.lines.map((json) => `${recordLine(json, isForTerminal)}\n`).join('')
       }
     }),
   )
@@ -101,12 +100,14 @@ async function importFrom(store: string, file: string, flags: ImportFlags): Prom
   const { signal, forget } = untilInterrupted()
   const name = file === '-' ? 'standard input' : file
   const done = await withRereadable(file, signal, ({ path }) => {
-    async function* read(isFirst: boolean): AsyncGenerator<PlacedRecord> {
-      const source = await openSource(path)
+    let readings = 0
+    let latest: Source | undefined
+    async function* read(): AsyncGenerator<PlacedRecord> {
+      const source = (latest = await openSource(path))
       const options = {
         encoding: flags.encoding,
         hasEncodingFlag: true,
-        ...(isFirst && { onNote: printNote }),
+        ...(readings++ === 0 && { onNote: printNote }),
       }
       try {
         yield* recordsInFile({ name, bytes: source.bytes }, options)
@@ -114,7 +115,9 @@ async function importFrom(store: string, file: string, flags: ImportFlags): Prom
         source.stop()
       }
     }
-    return transferRecords([{ store, read }], { file, flags, signal })
+    const partRead = (): number | undefined =>
+      latest?.size ? latest.position / latest.size : undefined
+    return transferRecords([{ store, read, partRead }], { file, flags, signal })
   }).finally(forget)
   for (const totals of done)
     printResult(flags, { ...totals, dryRun: flags.dryRun }, () => totalsLine(totals, flags))

@@ -22,10 +22,10 @@ export function addKeys(stores: Command): void {
 }
 
 /** Adds the options of {@link KeysFlags}. */
-export function withRange(command: Command): Command {
+export function withRange(command: Command, after: string = 'start after this key'): Command {
   return withTuples(command, '--prefix', '--after')
     .option('--prefix <prefix>', 'only keys with this prefix')
-    .option('--after <key>', 'start after this key')
+    .option('--after <key>', after)
     .option('--limit <count>', 'stop after this many keys', integer(1, Number.MAX_SAFE_INTEGER))
 }
 

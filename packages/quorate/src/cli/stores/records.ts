@@ -1,6 +1,8 @@
 // stores get, put and delete: one stored record of a custom store, without the store's functions.
 import { Readable } from 'node:stream'
 import type { Command } from 'commander'
+import type { RecordWrite } from '@quorate/cluster'
+import { importedRecord, sizeRefusalOf } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import { openSource } from '../../import/files/open-source.ts'
 import { shownKey } from '../../output/keys.ts'
@@ -11,7 +13,7 @@ import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
 import { recordLine, recordsInFile } from './record-file.ts'
 import type { PlacedRecord } from './record-file.ts'
-import { checkedSize, refusalOf } from './record-transfer.ts'
+import { refusalOf } from './record-transfer.ts'
 import { withStoreClient } from './timers.ts'
 
 interface WriteFlags extends ClientOptions {
@@ -43,7 +45,7 @@ async function get(store: string, key: string, flags: ClientOptions): Promise<vo
     admin.getRecord(key, { timeoutMs: flags.timeout }),
   )
   if (document === undefined) throw notFound(store, key)
-  await writeEscapedLine(recordLine(document, process.stdout.isTTY))
+  await writeEscapedLine(recordLine(JSON.stringify(document), process.stdout.isTTY))
 }
 
 async function put(store: string, key: string, given: string, flags: WriteFlags): Promise<void> {
@@ -57,14 +59,17 @@ async function put(store: string, key: string, given: string, flags: WriteFlags)
       ? await openSource(given)
       : { name: 'the record', bytes: Readable.from([Buffer.from(given)]) }
   let record: PlacedRecord | undefined
-  for await (const { document, where } of recordsInFile(source, { onNote: printNote }, key)) {
+  for await (const read of recordsInFile(source, { onNote: printNote }, key)) {
     if (record !== undefined)
-      throw new CommandEnd('usage', `${where}: put takes one record; use "stores import" for more`)
-    if (document.key !== key) {
-      const message = `the record belongs to the key ${shownKey(document.key)}; to copy it, remove "key" and "etag"`
+      throw new CommandEnd(
+        'usage',
+        `${read.where}: put takes one record; use "stores import" for more`,
+      )
+    if (read.key !== key) {
+      const message = `the record belongs to the key ${shownKey(read.key)}; to copy it, remove "key" and "etag"`
       throw new CommandEnd('usage', message)
     }
-    record = { document, where: `store ${store}` }
+    record = { ...read, where: `store ${store}` }
   }
   if (record === undefined) throw new CommandEnd('usage', `${source.name} has no record`)
   const outcome = await write(store, record, flags.overwrite === true, flags)
@@ -72,8 +77,8 @@ async function put(store: string, key: string, given: string, flags: WriteFlags)
 }
 
 async function remove(store: string, key: string, flags: WriteFlags): Promise<void> {
-  const document = { key, state: null, etag: flags.ifMatch }
-  const outcome = await write(store, { document, where: `store ${store}` }, true, flags)
+  const record = importedRecord({ key, state: null, etag: flags.ifMatch })
+  const outcome = await write(store, { ...record, where: `store ${store}` }, true, flags)
   if (outcome === 'unchanged') throw notFound(store, key)
   printResult(flags, { key, outcome }, () => outcome)
 }
@@ -84,9 +89,13 @@ async function write(
   overwrite: boolean,
   flags: ClientOptions,
 ): Promise<string> {
-  checkedSize(record)
+  const refusal = sizeRefusalOf(record.json)
+  if (refusal !== undefined) throw refusalOf(record, refusal)
   return withStoreClient(store, flags, ({ admin }) =>
-    admin.putRecord(record.document, { overwrite, timeoutMs: flags.timeout }),
+    admin.putRecord(JSON.parse(record.json) as RecordWrite, {
+      overwrite,
+      timeoutMs: flags.timeout,
+    }),
   ).catch((error: unknown) => {
     if (!isQuorateError(error) || typeof error.details?.['refusal'] !== 'string') throw error
     throw refusalOf(record, { code: error.code, message: error.details['refusal'] })

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { listStores } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { parseSelection } from '../../json/index-selection.ts'
 import { withProxyPath } from '../../client/proxy-path.ts'
 import {
   callNamed,
@@ -61,8 +62,12 @@ export function addStores(program: Command): void {
     .description('print the result of a query whenever it changes, until ctrl-C')
     .option('--count <count>', 'exit after this many results', integer(1, Number.MAX_SAFE_INTEGER))
     .action((...given: Given) => withStore(given, 'watch', watch))
-  withRange(withFunction(stores.command('each')))
-    .description('run a query on every record of a store with perKey, and print keys and results')
+  withRange(withFunction(stores.command('each')), 'start after this key, or this cursor of --index')
+    .description('run a query on the records of a store with perKey, and print keys and results')
+    .option('--index <name>', 'select and order the records by this index')
+    .option('--where <json>', 'values for the first fields of the index, such as {"status":"open"}')
+    .option('--range <json>', 'bounds for its next field, such as {"createdAt":{"gte":0}}')
+    .option('--reverse', 'read in descending order')
     .action(each)
   addKeys(stores)
   addRecords(stores)
@@ -129,24 +134,37 @@ const watch: Job = async (client, named, { timeout, json, count }) => {
   }
 }
 
-function each(store: string, name: string, given: string[], flags: KeysFlags): Promise<void> {
-  const { prefix, after, limit, json, timeout: timeoutMs } = flags
+interface EachFlags extends KeysFlags {
+  readonly index?: string
+  readonly where?: string
+  readonly range?: string
+  readonly reverse?: true
+}
+
+function each(store: string, name: string, given: string[], flags: EachFlags): Promise<void> {
+  const { prefix, after, limit, json, reverse, timeout: timeoutMs } = flags
+  const selection = parseSelection('--', (option) => flags[option])
+  const options = { ...selection, prefix, after, reverse, limit, timeoutMs }
+  const isIndexed = flags.index !== undefined
   return withStoreClient(store, flags, async ({ client, description }) => {
     const args = given.map(parseArgument)
     checkCall(description, { name, args, shard: 0, key: undefined }, 'each')
-    const results = client.each({ prefix, after, timeoutMs })[name]?.(...args) ?? []
+    const results = client.each(options)[name]?.(...args)
     let seen = 0
     try {
-      for await (const [key, value] of results) {
+      for await (const [key, value] of results ?? []) {
+        const cursor = isIndexed ? results?.cursor : undefined
         await writeLine(
-          json === true ? jsonLine({ key, value }) : `${shownKey(key)}\t${jsonLine(value)}`,
+          json === true ? jsonLine({ key, value, cursor }) : `${shownKey(key)}\t${jsonLine(value)}`,
         )
-        if (++seen === limit) break
+        if (++seen === limit && cursor !== undefined && json !== true)
+          printNote(`to continue, add --after ${cursor}`)
       }
     } catch (error) {
-      const { key } = error as { key?: string }
+      const { key, cursor } = error as { key?: string; cursor?: string }
       if (key === undefined) throw error
-      printNote(`the query has failed for the key ${shownKey(key)}; pass it as --after to continue`)
+      const remedy = isIndexed ? `add --after ${cursor}` : 'pass it as --after'
+      printNote(`the query has failed for the key ${shownKey(key)}; ${remedy} to continue`)
       throw isQuorateError(error) ? error : new FunctionFailure(error as Error)
     }
   })

@@ -20,6 +20,8 @@ import type { ClientOptions } from '../options/options.ts'
 import { integer, refuseUnknown, withClient, withConnection } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
 import { timersOfUser, userTimerLines } from '../stores/timers.ts'
+import type { NewCredentials } from './send-change.ts'
+import { sendChange } from './send-change.ts'
 
 const DAY_MS = 86_400_000
 const RIGHTS: readonly string[] = ['read', 'write', 'admin'] satisfies readonly KvRight[]
@@ -108,10 +110,11 @@ async function addUser(
   options: PasswordOptions & { readonly admin?: true; readonly password: boolean },
 ): Promise<void> {
   checkUserName(name)
-  const password = options.password ? await newPassword(name, options) : undefined
+  const next = options.password ? await newCredentials(name, options) : undefined
+  const password = next && (await hashPassword(next.password))
   const { admin } = options
   const text = `added user ${name}${admin === true ? ' as an admin; every client must sign in' : ''}`
-  await change(options, { type: 'add', name, admin, password }, text)
+  await change(options, { type: 'add', name, admin, password }, text, { next })
 }
 
 /** Timers continue, since some must, such as those that release a user's holds. They are read last, when the user can add none. */
@@ -127,24 +130,26 @@ async function removeUser(name: string, options: ClientOptions): Promise<void> {
 async function changePassword(given: string | undefined, options: PasswordOptions): Promise<void> {
   const name = given ?? options.user
   if (name === undefined) throw new CommandEnd('usage', 'name the user whose password changes')
-  const password = await newPassword(name, options)
-  await change(options, { type: 'password', name, password }, ({ remainingTokens = [] }) => [
+  const next = await newCredentials(name, options)
+  const password = await hashPassword(next.password)
+  const text = ({ remainingTokens = [] }: UserChangeResult): Lines => [
     `${name} has a new password`,
     remainingTokens.map((id) => `  token ${id} stays valid; "token revoke" ends it`),
-  ])
+  ]
+  await change(options, { type: 'password', name, password }, text, { next })
 }
 
-async function newPassword(
+async function newCredentials(
   name: string,
   { newPasswordFile }: PasswordOptions,
-): ReturnType<typeof hashPassword> {
+): Promise<NewCredentials> {
   const option = '--new-password-file'
   const password = await readPassword(newPasswordFile, `new password of ${name}`, option)
   if (newPasswordFile === undefined) {
     const again = await readPassword(undefined, 'again', option)
     if (again !== password) throw new CommandEnd('usage', 'the two passwords differ')
   }
-  return hashPassword(password)
+  return { user: name, password }
 }
 
 async function changeRights(
@@ -206,10 +211,9 @@ async function turnOff(options: ClientOptions & { readonly yes?: true }): Promis
 async function applyChange(
   options: ClientOptions,
   wanted: KvUserChange,
+  next?: NewCredentials,
 ): Promise<UserChangeResult> {
-  const changed = await withConnection(options, (client) =>
-    client.admin.changeUsers(wanted, { timeoutMs: options.timeout }),
-  )
+  const changed = await sendChange(options, wanted, next)
   const { behind } = changed
   if (behind.length > 0) {
     const hosts = behind.join(', ')
@@ -223,9 +227,9 @@ async function change(
   options: ClientOptions,
   wanted: KvUserChange,
   text: string | ((changed: UserChangeResult) => Lines),
-  result: object = {},
+  { result, next }: { readonly result?: object; readonly next?: NewCredentials | undefined } = {},
 ): Promise<void> {
-  const changed = await applyChange(options, wanted)
+  const changed = await applyChange(options, wanted, next)
   const { behind, remainingTokens } = changed
   const remainingGrants = changed.remainingGrants?.map((grant) => ({
     ...grant,
@@ -243,9 +247,7 @@ async function createToken(
   const { text, token } = newToken(options.days * DAY_MS)
   const expires = new Date(token.expiresMs).toISOString()
   await change(options, { type: 'add-token', name, token }, text, {
-    token: text,
-    id: token.id,
-    expires,
+    result: { token: text, id: token.id, expires },
   })
 }
 

@@ -192,9 +192,8 @@ export class DemoActions {
     )
   }
 
-  async #countingCalls(swap: () => Promise<SwapResult>): Promise<SwapResult> {
-    this.#traffic?.takeCounts()
-    return { ...(await swap()), calls: this.#traffic?.takeCounts() }
+  #countingCalls(swap: () => Promise<SwapResult>): Promise<SwapResult> {
+    return this.#traffic?.during(swap) ?? swap()
   }
 
   #requireAllHosts(): void {

@@ -26,6 +26,10 @@ export interface SwapResult {
 export interface CallCounts {
   readonly total: number
   readonly failed: number
+  /** The duration of the slowest read or write of a key. */
+  readonly slowestMs: number
+  /** The first distinct errors, each with its code. */
+  readonly errors: readonly string[]
 }
 
 /** The state of a demo. */

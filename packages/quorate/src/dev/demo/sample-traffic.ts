@@ -2,8 +2,8 @@
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { RemoteClientOf } from '@quorate/cluster'
-import type { Closeable } from '@quorate/core'
-import { createRandom } from '@quorate/core'
+import type { CallOptions, Closeable } from '@quorate/core'
+import { createRandom, isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { CallCounts } from './demo-view.ts'
@@ -15,11 +15,14 @@ const PAGES = 64
 const VISIT_MS = 100
 const SEAT_MS = 1_500
 const HOLD_MS = 4_000
+const ERRORS_MAX = 5
+/** A host that starts competes with the other two for the processor, which can delay their elections on a busy machine. */
+const SWAP_TIMEOUT_MS = 60_000
 
 /** A running workload. */
 export interface Traffic extends Pick<Closeable, 'close'> {
-  /** The calls that have ended since the previous call of this method. */
-  takeCounts(): CallCounts
+  /** Runs a swap, and adds the calls that have ended during it to its result. */
+  during<T>(swap: () => Promise<T>): Promise<T & { readonly calls: CallCounts }>
 }
 
 /** Runs until it is closed, and then closes the clients. */
@@ -32,12 +35,24 @@ export function startTraffic(
   const { signal } = stop
   setMaxListeners(0, signal)
   const random = createRandom(1)
+  const timed = <T>(call: Promise<T>): Promise<T> => {
+    const beganMs = performance.now()
+    return call.finally(() => {
+      counts.slowestMs = Math.max(counts.slowestMs, performance.now() - beganMs)
+    })
+  }
   const page = (): string => `sample/visits/${100 + random.below(PAGES)}`
   const rest = (ms: number): Promise<void> => sleep(ms, undefined, { signal }).catch(() => {})
-  let counts = { total: 0, failed: 0 }
+  let counts = noCounts()
+  let options: CallOptions = { signal }
+  const onFailure = (error: unknown): void => {
+    counts.failed++
+    if (counts.errors.size < ERRORS_MAX)
+      counts.errors.add(isQuorateError(error) ? `${error.code}: ${error.message}` : String(error))
+  }
   const counted = async (call: Promise<unknown>): Promise<void> => {
     // Failures are expected while hosts are down, and appear in the chart of errors.
-    await call.catch(() => counts.failed++)
+    await call.catch(onFailure)
     counts.total++
   }
   const repeat = async (
@@ -48,8 +63,8 @@ export function startTraffic(
   }
   const loops = ['worker-1', 'worker-2'].flatMap((id) => [
     repeat(VISIT_MS, () => [
-      kv.increment(page(), 1, { signal }),
-      ...[1, 2, 3].map(() => kv.get(page(), { signal })),
+      timed(kv.increment(page(), 1, options)),
+      ...[1, 2, 3].map(() => timed(kv.get(page(), options))),
     ]),
     repeat(HOLD_MS, () => kv.elect('sample-scheduler', { id, signal }, () => rest(5 * HOLD_MS))),
     repeat(HOLD_MS, async () => {
@@ -61,7 +76,7 @@ export function startTraffic(
   if (log !== undefined) {
     loops.push(
       repeat(5 * VISIT_MS, () =>
-        log.append(SAMPLE_TOPIC, [{ key: page(), value: '{"page":1}' }], { signal }),
+        log.append(SAMPLE_TOPIC, [{ key: page(), value: '{"page":1}' }], options),
       ),
     )
     loops.push(log.consume(SAMPLE_TOPIC, 'analytics', () => {}).done.catch(() => {}))
@@ -71,7 +86,7 @@ export function startTraffic(
       repeat(SEAT_MS, () => {
         const seat = SEATS[random.below(SEATS.length)] as string
         return seats
-          .key(SHOW, { signal })
+          .key(SHOW, options)
           .hold(seat, 'visitor')
           .catch((error: Error) => {
             if (!error.message.includes(`${seat} is taken`)) throw error
@@ -79,10 +94,14 @@ export function startTraffic(
       }),
     )
   return {
-    takeCounts() {
-      const taken = counts
-      counts = { total: 0, failed: 0 }
-      return taken
+    async during(swap) {
+      counts = noCounts()
+      options = { signal, timeoutMs: SWAP_TIMEOUT_MS }
+      try {
+        return { ...(await swap()), calls: { ...counts, errors: [...counts.errors] } }
+      } finally {
+        options = { signal }
+      }
     },
     async close() {
       stop.abort()
@@ -95,4 +114,8 @@ export function startTraffic(
       await kv.close(how).catch(() => {})
     },
   }
+}
+
+function noCounts(): { total: number; failed: number; slowestMs: number; errors: Set<string> } {
+  return { total: 0, failed: 0, slowestMs: 0, errors: new Set() }
 }

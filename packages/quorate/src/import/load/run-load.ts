@@ -7,7 +7,6 @@ import type { ReadOptions } from '../files/records.ts'
 import type { BadRecord } from '../files/source-record.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { Progress } from '../../output/progress.ts'
-import { timeLeft } from '../../output/progress.ts'
 import { counted } from '../../output/report.ts'
 import type { LeftOut } from './left-out.ts'
 import { LoadFailure, loadRecords } from './load.ts'
@@ -47,13 +46,13 @@ export async function runLoad(
       ...options,
       onBad: badRecords(source.name, leftOut !== undefined),
       onLeftOut: (record) => leftOut?.add(record),
-      onProgress: ({ acknowledged }) =>
-        progress.update(() => {
-          const seconds = (performance.now() - started) / 1_000
-          const rate = Math.round(acknowledged / seconds).toLocaleString('en')
-          const part = source.size === undefined ? undefined : source.position / source.size
-          return `${acknowledged.toLocaleString('en')} records, ${rate} a second${timeLeft(part, seconds)}`
-        }),
+      onProgress({ acknowledged }) {
+        const text = (): string => {
+          const rate = Math.round((1_000 * acknowledged) / (performance.now() - started))
+          return `${acknowledged.toLocaleString('en')} records, ${rate.toLocaleString('en')} a second`
+        }
+        progress.update(text, source.size ? source.position / source.size : undefined)
+      },
     })
     if (signal?.aborted !== true) return done
     throw interrupted(outcome(done))

@@ -1,5 +1,8 @@
 // Records the last hour of the whole cluster on every host, so that charts and events survive a reload and the loss
 // of the host that served them.
+//
+// The history is in memory, because history in the store would use quota, wake shards and be unreadable during an
+// outage. In exchange, each sample takes n² calls for n hosts, and the history is lost when all hosts stop.
 import type { Clock, Timer } from '@quorate/core'
 import { quantileMs } from '../monitor/activity.ts'
 import type { Change, Member } from './events.ts'

@@ -5,6 +5,8 @@ export const doors = defineStore({
   name: 'doors',
   shards: 2,
   perKey: { note: '' },
+  indexes: { byNote: ['note'] },
+  queries: { note: (door) => door.note },
   commands: {
     ring(door, note: string): string | undefined {
       door.note = note

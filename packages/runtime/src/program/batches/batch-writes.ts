@@ -9,11 +9,13 @@
 import { deleteText, setText } from '../../json/changes.ts'
 import { Draft } from '../../json/draft.ts'
 import type { AddedKeys } from '../../json/draft.ts'
+import { quickCopy } from '../../json/quick-copy.ts'
 import { footprint, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 import type { Scope } from '../store/command-context.ts'
 import { lineOf } from '../state/entries.ts'
 import type { ProgramMachine } from '../state/machine.ts'
+import { RECORD_ENTRY_BYTES_MAX } from '../store/indexes/entry-sizes.ts'
 import type { StoredRecord } from '../store/records/record.ts'
 import type { Savepoint } from '../state/state-form.ts'
 
@@ -23,8 +25,10 @@ const RECORDS_PATH = '["state"]'
 export class BatchWrites {
   /** The total length of the recorded steps, in characters. */
   length = 0
-  /** How much the writes have changed the estimated size of the state, in bytes. */
+  /** How much the writes have changed the estimated size of the state and its indexes, in bytes. */
   growth = 0
+  /** The estimated bytes of the index entries that replicas must encode to apply the writes. */
+  entryBytes = 0
   readonly #machine: ProgramMachine
   readonly #steps: string[] = []
   readonly #writes: Pick<Draft, 'undo'>[] = []
@@ -62,17 +66,33 @@ export class BatchWrites {
     write: (scope: Scope) => unknown,
     guardsAssigned: boolean = false,
   ): boolean {
-    const { tree, form } = this.#machine
+    const { tree, form, entrySizes } = this.#machine
     // The draft starts at the scope instead of the root of the shard's JSON tree. This saves
     // creating two proxies for each command on a record.
     const scope = form.scopeOf(this.#machine, key) as Container
     const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, form.positionOf(key))
-    this.#writes.push(draft)
+    // `write` may call other records, whose writes then follow this one.
+    const at = this.#writes.push(draft) - 1
     write(draft.root)
     const { changes, growth } = draft.finish()
     for (const change of changes) this.add(change)
-    this.#grow(key, growth)
+    const state = scope['state'] as Container | undefined
+    let entryGrowth = 0
+    if (key !== undefined && entrySizes && draft.hasWritten(state, entrySizes.roots)) {
+      const former = entrySizes.bytesOf(key, state, (object, name) =>
+        draft.formerValue(object, name),
+      )
+      entryGrowth = this.#replaceEntries(former, entrySizes.bytesOf(key, state))
+    }
+    this.#grow(at, key, growth + entryGrowth)
     return changes.length > 0
+  }
+
+  /** Returns a read-only draft that sees the keys which this batch has added and deleted. */
+  readOnlyDraft(): Draft {
+    const draft = new Draft({}, this.#added, false, this.#machine.tree.index)
+    draft.finish()
+    return draft
   }
 
   /**
@@ -83,15 +103,32 @@ export class BatchWrites {
     const records = this.#machine.state
     const [before, wasInPlace] = [this.#machine.records.get(key), key in records]
     const text = record && JSON.stringify(record)
-    const after: unknown = text && withoutPrototypes(JSON.parse(text))
+    const after: unknown = text && (quickCopy(record) ?? withoutPrototypes(JSON.parse(text)))
     // To delete a record, set its property to `undefined` instead of removing it. The property then
     // keeps its position, so an undo restores the original order of the keys.
-    this.#writes.push({
+    const count = this.#writes.push({
       undo: () => void (wasInPlace ? (records[key] = before) : delete records[key]),
     })
     records[key] = after
     this.add(text === undefined ? deleteText(RECORDS_PATH, key) : setText(RECORDS_PATH, key, text))
-    this.#grow(key, footprint(records, key, after) - footprint(records, key, before))
+    const growth = footprint(records, key, after) - footprint(records, key, before)
+    const sizeOf = (one: StoredRecord | undefined): number =>
+      this.#machine.entrySizes?.bytesOf(key, one?.state) ?? 0
+    this.#grow(count - 1, key, growth + this.#replaceEntries(sizeOf(before), sizeOf(record)))
+  }
+
+  /**
+   * Throws if the writes since a savepoint have left a record too large for an index.
+   *
+   * @param namesKey - whether the caller may learn the record's key
+   */
+  checkEntries(before: Savepoint, namesKey: boolean): void {
+    if (this.entryBytes - before.entryBytes <= RECORD_ENTRY_BYTES_MAX) return
+    const { entrySizes, records } = this.#machine
+    for (const key of this.growthsSince(before).keys()) {
+      const subject = namesKey ? `the record ${JSON.stringify(key)}` : 'a record'
+      if (key !== null) entrySizes?.check(key, records.get(key)?.state, subject)
+    }
   }
 
   /**
@@ -108,16 +145,17 @@ export class BatchWrites {
   }
 
   savepoint(): Savepoint {
-    const { length, growth } = this
-    return { writes: this.#writes.length, steps: this.#steps.length, length, growth }
+    const { length, growth, entryBytes } = this
+    return { writes: this.#writes.length, steps: this.#steps.length, length, growth, entryBytes }
   }
 
   /** Undoes the writes since a savepoint, and drops their steps. */
-  rollBack({ writes, steps, length, growth }: Savepoint): void {
+  rollBack({ writes, steps, length, growth, entryBytes }: Savepoint): void {
     this.undo(writes)
     this.#steps.length = steps
     this.length = length
     this.growth = growth
+    this.entryBytes = entryBytes
   }
 
   /** Undoes all but the first `kept` writes. The recorded steps are kept for the log. */
@@ -125,8 +163,14 @@ export class BatchWrites {
     for (; this.#writes.length > kept; this.#writes.pop()) this.#writes.at(-1)?.undo()
   }
 
-  #grow(key: string | undefined, bytes: number): void {
-    this.#growths[this.#writes.length - 1] = [key, bytes]
+  /** Counts the change of a record's entries from one size to another, and returns their growth. */
+  #replaceEntries(formerBytes: number, bytes: number): number {
+    this.entryBytes += Math.max(formerBytes, bytes)
+    return bytes - formerBytes
+  }
+
+  #grow(at: number, key: string | undefined, bytes: number): void {
+    this.#growths[at] = [key, bytes]
     this.growth += bytes
   }
 }

@@ -7,6 +7,7 @@
 //
 // A client's calls belong to a session, and each call has a sequence number. The session stores the
 // responses, so that a retried call does not run again.
+import type { Clock } from '@quorate/core'
 import { CommandRunner } from './command-runner.ts'
 import type { BatchContext } from './command-runner.ts'
 import type { Step } from '../state/entries.ts'
@@ -16,7 +17,7 @@ import { ENDED_FLOOR } from '../state/sessions.ts'
 import { withStack } from '../calls/stacks.ts'
 import { writeRecords } from '../store/records/record-admin.ts'
 import type { WriteRequest } from '../store/records/record-admin.ts'
-import { charge } from '../store/callers/charges.ts'
+import { charge, chargedBytes } from '../store/callers/charges.ts'
 import type { Payer } from '../store/callers/charges.ts'
 import type { Receipt } from '../store/callers/caller-tables.ts'
 import { invokeOnce } from '../store/callers/receipts.ts'
@@ -28,6 +29,9 @@ import type { TaskRequest } from '../store/tasks/task-steps.ts'
 import { resolveFailure } from '../store/timers/resolve-failure.ts'
 import { cancelByOperator, fireTimer } from '../store/timers/timer-firing.ts'
 import type { Outcome } from '../calls/stacks.ts'
+
+/** So many bytes of index entries count as one character of a batch, whose commands may be short. */
+const ENTRY_BYTES_PER_CHARACTER = 8
 
 export class Batch {
   readonly #runner: CommandRunner
@@ -45,17 +49,23 @@ export class Batch {
   /** The ids of the sessions that this batch ends, by the end user who owns them. */
   readonly #ended = new Map<string, readonly string[]>()
   #opened = 0
+  readonly #clock: Pick<Clock, 'now'> | undefined
 
-  constructor(context: BatchContext, nowMs: number | undefined) {
+  constructor(
+    context: BatchContext & { readonly host?: { readonly clock: Pick<Clock, 'now'> } },
+    nowMs: number | undefined,
+  ) {
+    this.#clock = context.host?.clock
     this.#runner = new CommandRunner(context, nowMs)
   }
 
   /**
-   * The size of the batch in characters. It includes the batch's effects, and the stored responses
-   * that the batch returns for retried calls.
+   * The size of the batch in characters. It includes the batch's effects, the index entries that they
+   * change, and the stored responses that the batch returns for retried calls.
    */
   get length(): number {
-    return this.#runner.writes.length + this.#repeatedLength
+    const { length, entryBytes } = this.#runner.writes
+    return length + entryBytes / ENTRY_BYTES_PER_CHARACTER + this.#repeatedLength
   }
 
   /** Whether the batch shrinks the state, or opens a session, without which a client cannot delete. */
@@ -89,7 +99,8 @@ export class Batch {
   #run(request: Parameters<Batch['run']>[0]): string {
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
-    if (request.type === 'write') return JSON.stringify(writeRecords(this.#runner, request))
+    if (request.type === 'write')
+      return JSON.stringify(writeRecords(this.#runner, request, this.#clock))
     if (request.type === 'resolve') return valueResponse(resolveFailure(this.#runner, request))
     if (request.type === 'find-task') return valueResponse(findTask(this.#runner.machine, request))
     if (request.type === 'review') return valueResponse(reviewReceipt(this.#runner, request))
@@ -125,7 +136,7 @@ export class Batch {
    * because it exceeded its time limit.
    */
   undo(): void {
-    this.#runner.writes.undo()
+    this.#runner.undo()
   }
 
   /**
@@ -133,11 +144,15 @@ export class Batch {
    * through this method, so a user's count goes down no matter who deletes the data.
    */
   #charging<T>(payer: Payer, work: () => T): T {
-    const { writes, callers } = this.#runner
+    const { machine, writes, callers } = this.#runner
     if (payer.bytesMax === undefined && !callers.exist) return work()
     const before = writes.savepoint()
     const result = work()
-    for (const [key, growth] of writes.growthsSince(before)) charge(callers, key, payer, growth)
+    for (const [key, growth] of writes.growthsSince(before)) {
+      // The charges of a deleted record may include the entries of an index that has been dropped.
+      const isGone = growth < 0 && key !== null && machine.records.get(key) === undefined
+      charge(callers, key, payer, isGone ? -Infinity : growth)
+    }
     return result
   }
 
@@ -152,8 +167,14 @@ export class Batch {
    * toward that user's stored bytes.
    */
   #ownerOf(timer: TimerId | undefined): Payer {
-    const stored = timer && this.#runner.machine.timersOf(timer.key)[timer.id]
-    return stored !== undefined && 'user' in stored ? { user: stored.user } : {}
+    const { machine, callers } = this.#runner
+    const stored = timer && machine.timersOf(timer.key)[timer.id]
+    if (stored === undefined || !('user' in stored)) return {}
+    const { user } = stored
+    // A user who pays for the timer's record also pays for the records that its command calls.
+    const key = timer?.key
+    const pays = key !== undefined && callers.exist && chargedBytes(callers, key, user) > 0
+    return pays ? { user, bytesMax: Infinity } : { user }
   }
 
   /**

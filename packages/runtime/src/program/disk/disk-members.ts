@@ -15,18 +15,26 @@ import { damaged } from '../../disk/checked-database.ts'
 import { DiskCaptures } from '../../disk/disk-captures.ts'
 import { sortable } from '../../disk/key-encoding.ts'
 import type { KeyRange, RawKey } from '../../disk/key-range.ts'
-import { Batch } from '../../disk/records.ts'
-import type { Generation, Records } from '../../disk/records.ts'
+import type { Lookup } from '../../disk/preloader.ts'
+import { Batch } from '../../disk/shard-storage.ts'
+import type { Generation, ShardStorage } from '../../disk/shard-storage.ts'
 import { Table } from '../../disk/table.ts'
 import { isInteger } from '../../json/key-index.ts'
 import { ignore } from '../../time/waiting.ts'
 import type { KeyScan } from '../store/records/record-index.ts'
-import { rawOf, textOf } from './row-keys.ts'
+import { earlier, rawOf, textOf } from './row-keys.ts'
+import { idOfRow } from './row-parts.ts'
+import { RowsAhead } from './rows-ahead.ts'
+import type { RowAhead } from './rows-ahead.ts'
 import { LETTERS, decodeRow, encodeRow, snapshotLines } from './snapshot-rows.ts'
 import type { Member } from './snapshot-rows.ts'
 
 /** The maximum number of rows that one range read returns. */
 const PAGE_ROWS = 512
+/** A scan reads this many bytes at once even if it may keep fewer, because each page costs its caller a log entry. */
+const PAGE_BYTES_MIN = 16_384
+/** The approximate heap that the position of a listed record takes, besides its id. */
+const POSITION_BYTES = 100
 /** A placeholder value for rows of the table `derived` that need only a key. */
 export const MARK: Uint8Array = /* @__PURE__ */ Uint8Array.of(46)
 /**
@@ -43,14 +51,18 @@ export interface Found {
   readonly bytes: number
 }
 
-/** The rows that one range read has returned, and the database key at which to continue. */
+/** The rows that one range read has returned, and the part of the range that is left. */
 interface Page {
   readonly rows: readonly (readonly [RawKey, Uint8Array])[]
-  readonly rest: RawKey | undefined
+  readonly rest: KeyRange | undefined
+}
+
+interface IdPage extends Pick<Page, 'rest'> {
+  readonly ids: readonly string[]
 }
 
 export class DiskMembers {
-  readonly storage: Records
+  readonly storage: ShardStorage
   readonly generation: Generation
   /**
    * Indexes that are derived from the members, such as the times at which timers are due and the
@@ -58,6 +70,8 @@ export class DiskMembers {
    * letter.
    */
   readonly derived: Table
+  /** The tables of the secondary indexes; see `disk-indexes.ts`. */
+  readonly indexTables: Table[] = []
   readonly captures: DiskCaptures
   /**
    * The number of non-integer ids that were ever added. It determines the position of the next such
@@ -69,10 +83,16 @@ export class DiskMembers {
    * snapshots that are already open may still read it.
    */
   isReplaced = false
+  /** The rows of records that scans have read. */
+  readonly ahead: RowsAhead = new RowsAhead()
+  /** The positions of the records that were listed last. */
+  readonly listed: RowsAhead = new RowsAhead()
+  /** The limit on each page of {@link ahead} and {@link listed}. */
+  aheadBytesMax: () => number = () => 0
   readonly #keys: Table
   readonly #rows: Table
 
-  constructor(storage: Records, generation: Generation, added: number) {
+  constructor(storage: ShardStorage, generation: Generation, added: number) {
     this.storage = storage
     this.generation = generation
     this.added = added
@@ -85,22 +105,51 @@ export class DiskMembers {
   /** The approximate memory used by the changes that are buffered since the last {@link save}. */
   get changedBytes(): number {
     const tables = this.#keys.changedBytes + this.#rows.changedBytes + this.derived.changedBytes
-    return tables + this.captures.changedBytes
+    const indexes = this.indexTables.reduce((sum, table) => sum + table.changedBytes, 0)
+    return tables + indexes + this.captures.changedBytes
   }
 
   /**
    * Reads the value of an id. A command that runs too long is stopped at an arbitrary instruction,
-   * possibly inside this method. That is safe, because this method changes nothing.
+   * possibly inside this method. That is safe, because this method changes no state.
    */
   read(member: Member, id: string): Found | undefined {
+    const stored = this.readRow(member, id)
+    if (stored === undefined) return undefined
+    const { position, row } = stored
+    return { position, value: decodeRow(row)[1], bytes: row.length }
+  }
+
+  /** Like {@link read}, without parsing the value. */
+  readRow(member: Member, id: string): Required<RowAhead> | undefined {
     this.#checkCurrent()
-    const entry = this.#keys.get(keyOf(member, id))
-    if (entry === undefined) return undefined
-    const position = decodeUtf8(entry).slice(1)
+    const known = member === 'state' ? (this.ahead.get(id) ?? this.listed.get(id)) : undefined
+    if (known?.row !== undefined) return known as Required<RowAhead>
+    const position = known?.position ?? this.#positionOf(member, id)
+    if (position === undefined) return undefined
     const row = this.#rows.get(position)
-    const [stored, value] = row === undefined ? [] : decodeRow(row)
-    if (row === undefined || stored !== id) throw this.storage.fail(damaged(position, 'is missing'))
-    return { position, value, bytes: row.length }
+    if (row !== undefined && idOfRow(row) === id) return { position, row }
+    throw this.storage.fail(damaged(position, 'is missing'))
+  }
+
+  /** What {@link read} would read from the database for a record. */
+  lookupOf(id: string): Lookup | undefined {
+    const known = this.ahead.get(id) ?? this.listed.get(id)
+    if (known !== undefined) return known.row ? undefined : this.#rows.lookupOf(known.position)
+    return this.#keys.lookupOf(keyOf('state', id), (entry) =>
+      this.#rows.lookupOf(positionIn(entry)),
+    )
+  }
+
+  /**
+   * Reads ahead the rows of `count` records, beginning with that of `id`. Returns `undefined` if
+   * that record is absent or needs no read.
+   */
+  readFrom(id: string, count: number): Promise<unknown> | undefined {
+    const start = this.ahead.get(id) === undefined ? this.#positionOf('state', id) : undefined
+    return start === undefined
+      ? undefined
+      : this.#rowPage({ ...rangeOf(LETTERS.state), start }, count)
   }
 
   /**
@@ -116,27 +165,48 @@ export class DiskMembers {
     return position
   }
 
-  /** Writes a value at a position, and returns the size of its row in bytes. */
-  write(position: RawKey, id: string, value: unknown, hadRow: boolean): number {
-    const row = encodeRow(id, value)
+  /** Writes a value at a position, and returns the size of its row in bytes. For `item`, see {@link encodeRow}. */
+  write(position: RawKey, id: string, value: unknown, hadRow: boolean, item?: string): number {
+    const row = encodeRow(id, value, item)
+    this.#forget(id)
     this.#setRow(position, row, hadRow)
     return row.length
   }
 
   remove(member: Member, id: string, position: RawKey, hadRow: boolean): void {
+    this.#forget(id)
     this.#keys.set(keyOf(member, id), undefined, true)
     if (hadRow) this.#setRow(position, undefined, true)
   }
 
   /** Scans all ids of a member in sorted order. */
   ids(member: Member): KeyScan {
-    return this.#scan(this.#keys, rangeOf(LETTERS[member]), PAGE_ROWS, () => true)
+    return scanOf(rangeOf(LETTERS[member]), (range) => this.#idPage(this.#keys, range, PAGE_ROWS))
+  }
+
+  /**
+   * Scans the ids of the records in the order of their rows, and reads those rows ahead. The scan
+   * begins at the position `first`, and ends with the rows before that position. It leaves out the
+   * non-integer ids that are added after this call.
+   */
+  *idsInRowOrder(first: RawKey = LETTERS.state): KeyScan {
+    const read = (range: KeyRange): Promise<IdPage> => this.#rowPage(range, PAGE_ROWS)
+    yield* scanOf({ start: first, end: `${LETTERS.state}n${sortable(this.added)}` }, read)
+    if (first > LETTERS.state) yield* scanOf({ start: LETTERS.state, end: first }, read)
   }
 
   /** Scans the listed ids of the records in sorted order, starting at `first`. */
   listedIds(first: string, pageRows: number): KeyScan {
-    const range = { ...rangeOf(LETTERS.state), start: keyOf('state', first) }
-    return this.#scan(this.#keys, range, pageRows, (entry) => entry[0] === LISTED.charCodeAt(0))
+    const whole = { ...rangeOf(LETTERS.state), start: keyOf('state', first) }
+    return scanOf(whole, (range) => this.#listedPage(range, pageRows, false))
+  }
+
+  /** Scans the listed ids that have `prefix` and precede `before`, in descending order. */
+  reversedIds(prefix: string, before: string | undefined, pageRows: number): KeyScan {
+    const { start, end } = rangeOf(keyOf('state', prefix))
+    const bound = before === undefined ? undefined : keyOf('state', before)
+    const whole = { start, end: earlier(end, bound) }
+    return scanOf(whole, (range) => this.#listedPage(range, pageRows, true))
   }
 
   /**
@@ -144,22 +214,25 @@ export class DiskMembers {
    * `first`. The scan yields the keys without that letter.
    */
   derivedIds(letter: string, first: string = ''): KeyScan {
-    const range = { ...rangeOf(letter), start: letter + rawOf(first) }
-    return this.#scan(this.derived, range, PAGE_ROWS, () => true)
+    const whole = { ...rangeOf(letter), start: letter + rawOf(first) }
+    return scanOf(whole, (range) => this.#idPage(this.derived, range, PAGE_ROWS))
   }
 
   /**
    * Reads a page of rows from `derived`, beginning at `start`. The first letter of `start` selects
    * the index.
    */
-  derivedPage(start: RawKey): Promise<Page> {
-    return this.#page(this.derived, { ...rangeOf(start.slice(0, 1)), start }, PAGE_ROWS)
+  async derivedPage(start: RawKey): Promise<{ rows: Page['rows']; rest: RawKey | undefined }> {
+    const range = { ...rangeOf(start.slice(0, 1)), start }
+    const { rows, rest } = await this.#page(this.derived, range, PAGE_ROWS)
+    return { rows, rest: rest?.start }
   }
 
   /** Moves the buffered changes into a write batch. */
   save(): Batch {
     const batch = new Batch()
-    for (const table of [this.#keys, this.#rows, this.derived]) table.save(batch)
+    for (const table of [this.#keys, this.#rows, this.derived, ...this.indexTables])
+      table.save(batch)
     this.captures.save(batch)
     return batch
   }
@@ -173,32 +246,64 @@ export class DiskMembers {
     return snapshotLines(saved, this.captures.open(this.#rows, ''))
   }
 
-  *#scan(
-    table: Table,
-    range: KeyRange,
-    pageRows: number,
-    isWanted: (row: Uint8Array) => boolean,
-  ): KeyScan {
-    for (let start: RawKey | undefined = range.start; start !== undefined;) {
-      let page = undefined as Page | undefined
-      const reading = this.#page(table, { ...range, start }, pageRows).then((read) => {
-        page = read
-      })
-      // The loop below yields this promise until the page has arrived. The caller may never await
-      // the promise, so add a handler that prevents an unhandled rejection.
-      reading.catch(ignore)
-      while (page === undefined) yield reading
-      for (const [key, row] of page.rows) if (isWanted(row)) yield textOf(key.slice(1))
-      start = page.rest
-    }
+  #positionOf(member: Member, id: string): RawKey | undefined {
+    const entry = this.#keys.get(keyOf(member, id))
+    return entry && positionIn(entry)
   }
 
-  async #page(table: Table, range: KeyRange, limit: number): Promise<Page> {
+  async #idPage(table: Table, range: KeyRange, limit: number): Promise<IdPage> {
+    const { rows, rest } = await this.#page(table, range, limit)
+    return { ids: rows.map(([key]) => textOf(key.slice(1))), rest }
+  }
+
+  #listedPage(range: KeyRange, limit: number, reverse: boolean): Promise<IdPage> {
+    return this.listed.fill(async (add) => {
+      const { rows, rest } = await this.#page(this.#keys, range, limit, reverse)
+      const ids: string[] = []
+      let room = this.aheadBytesMax()
+      for (const [key, entry] of rows) {
+        if (entry[0] !== LISTED.charCodeAt(0)) continue
+        const id = textOf(key.slice(1))
+        ids.push(id)
+        if ((room -= POSITION_BYTES + id.length) > 0) add(id, { position: positionIn(entry) })
+      }
+      return { ids, rest }
+    })
+  }
+
+  #rowPage(range: KeyRange, limit: number): Promise<IdPage> {
+    return this.ahead.fill(async (add) => {
+      const bytesMax = this.aheadBytesMax()
+      const readBytes = Math.max(PAGE_BYTES_MIN, bytesMax)
+      const { rows, rest } = await this.#page(this.#rows, range, limit, false, readBytes)
+      // A read ends only after the row that exceeds its limit, which may be huge.
+      let room = 2 * bytesMax
+      const ids = rows.map(([position, row]) => {
+        const id = idOfRow(row)
+        if ((room -= row.length) > 0) add(id, { position, row })
+        return id
+      })
+      return { ids, rest }
+    })
+  }
+
+  async #page(
+    table: Table,
+    range: KeyRange,
+    limit: number,
+    reverse: boolean = false,
+    bytesMax?: number,
+  ): Promise<Page> {
     this.#checkCurrent()
-    const page = await table.read(range, false, limit)
+    const page = await table.read(range, reverse, limit, bytesMax)
     const rows: (readonly [RawKey, Uint8Array])[] = []
     page.rows.scan('', undefined, (key, row) => rows.push([key, row]) > 0)
-    return { rows, rest: page.rest?.start }
+    return { rows: reverse ? rows.reverse() : rows, rest: page.rest }
+  }
+
+  #forget(id: string): void {
+    this.ahead.forget(id)
+    this.listed.forget(id)
   }
 
   #setRow(position: RawKey, row: Uint8Array | undefined, hadRow: boolean): void {
@@ -216,6 +321,23 @@ export class DiskMembers {
     if (!this.isReplaced) return
     throw new QuorateError('UNAVAILABLE', 'the records were replaced during the read: retry')
   }
+}
+
+function* scanOf(range: KeyRange, read: (range: KeyRange) => Promise<IdPage>): KeyScan {
+  for (let left: KeyRange | undefined = range; left !== undefined;) {
+    let page = undefined as IdPage | undefined
+    const reading = read(left).then((arrived) => void (page = arrived))
+    // The loop below yields this promise until the page has arrived. The caller may never await
+    // the promise, so add a handler that prevents an unhandled rejection.
+    reading.catch(ignore)
+    while (page === undefined) yield reading
+    yield* page.ids
+    left = page.rest
+  }
+}
+
+function positionIn(entry: Uint8Array): RawKey {
+  return decodeUtf8(entry).slice(1)
 }
 
 function keyOf(member: Member, id: string): RawKey {

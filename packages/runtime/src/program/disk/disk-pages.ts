@@ -8,15 +8,15 @@
 // is written before the commit that counts it, so no counted page is missing after a crash.
 import { sealedPut } from '../../disk/checked-database.ts'
 import { sortable } from '../../disk/key-encoding.ts'
-import type { Records } from '../../disk/records.ts'
+import type { ShardStorage } from '../../disk/shard-storage.ts'
 import type { StagedPages } from '../state/state-storage.ts'
 
 export class DiskPages implements StagedPages {
   readonly number: number
   length: number
-  readonly #storage: Records
+  readonly #storage: ShardStorage
 
-  constructor(storage: Records, number: number, length: number) {
+  constructor(storage: ShardStorage, number: number, length: number) {
     this.#storage = storage
     this.number = number
     this.length = length
@@ -43,7 +43,7 @@ export class DiskPages implements StagedPages {
  * Deletes the pages of each upload whose number is below `before`. By default, deletes all pages.
  */
 export function deletePages(
-  storage: Pick<Records, 'database' | 'prefix'>,
+  storage: Pick<ShardStorage, 'database' | 'prefix'>,
   before?: number,
 ): Promise<void> {
   const prefix = pagesPrefix(storage)
@@ -54,6 +54,6 @@ export function deletePages(
  * Returns the key prefix of a shard's pages. It lies outside the shard's own prefix, because a
  * commit deletes everything under the shard's prefix except the current tables.
  */
-function pagesPrefix({ prefix }: Pick<Records, 'prefix'>): string {
+function pagesPrefix({ prefix }: Pick<ShardStorage, 'prefix'>): string {
   return `staged/${prefix}`
 }

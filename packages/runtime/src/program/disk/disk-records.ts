@@ -7,22 +7,30 @@
 // tasks and failures enter the queues when a change is applied to the record, or when its first
 // timer is nearly due. They leave the queues when the record is evicted from the cache. A record
 // with tasks or failures is pinned: it is never evicted.
-import { QuorateError } from '@quorate/core'
+//
+// Reads are synchronous. A caller that knows its keys in advance first waits for `preload`, which
+// fetches their rows without adding the records to the cache.
+//
+// Migrations, imports and reshards replace each record as a whole, and do not use it again. Such a
+// record is written and evicted directly after its log entry, so that it displaces no other record.
+import { QuorateError, assert, defined } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Change } from '../../json/changes.ts'
 import type { Tree } from '../../json/tree.ts'
 import { ignore } from '../../time/waiting.ts'
 import type { Program } from '../program.ts'
-import { fieldsToAdd } from '../store/records/default-fields.ts'
+import { isOutdated, lacksFields } from '../store/records/default-fields.ts'
 import { RecordIndex } from '../store/records/record-index.ts'
 import type { KeyScan } from '../store/records/record-index.ts'
 import type { StoredRecord } from '../store/records/record.ts'
 import type { TimersAndTasks } from '../store/tasks/task-index.ts'
 import { isTimer } from '../store/timers/stored-timers.ts'
+import type { DiskIndexes, SavedIndex } from './disk-indexes.ts'
 import { MARK } from './disk-members.ts'
 import type { DiskMembers } from './disk-members.ts'
 import { FailedOnDisk } from './failed-on-disk.ts'
 import { earlier, idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
+import { jsonOfRow, versionOfRow } from './row-parts.ts'
 
 /**
  * The key prefixes of three indexes in the database table `derived`. `PINNED` lists the pinned
@@ -43,6 +51,13 @@ const TRIMMED_RATIO = 0.9
 const DUE_RATIO = 0.5
 /** Work that reads many records pauses once it has loaded this many bytes into a full cache. */
 const EXCESS_BYTES_MAX = 4_194_304
+/**
+ * The limit on a page of rows that is read ahead, in bytes and as a fraction of the cache's budget.
+ * The records of such a page fit in one page of a reshard.
+ */
+const PAGE_AHEAD = { bytes: 212_992, ratio: 0.125 }
+/** Once this many outdated records have been updated in the order of their rows, a sweep is assumed. */
+const SWEPT_RUN = 8
 
 /** The cache entry of a key. A key without a record can have an entry too. */
 interface Slot {
@@ -73,10 +88,14 @@ export interface SavedRecords {
   readonly failed: number
   readonly timers: number
   readonly fits: string | undefined
+  readonly sweptTo?: RawKey | undefined
+  /** A release without indexes does not keep this field; see `disk-indexes.ts`. */
+  readonly indexes?: readonly SavedIndex[] | undefined
 }
 
 export interface RecordsContext {
   readonly members: DiskMembers
+  readonly indexStorage: DiskIndexes
   readonly program: Program
   cacheBytesMax(): number
   /** Called after timers have been loaded into the queue. */
@@ -85,6 +104,7 @@ export interface RecordsContext {
 
 export class DiskRecords extends RecordIndex {
   override readonly failed: FailedOnDisk
+  override readonly indexStorage: DiskIndexes
   readonly members: DiskMembers
   /** The keys whose changes have not been written to the tables yet. */
   readonly dirty: Set<string> = new Set()
@@ -126,18 +146,31 @@ export class DiskRecords extends RecordIndex {
    */
   readonly #signature: string
   /**
-   * The signature of a program that all records are known to fit. A record fits a program if it has
-   * the program's version and all fields of the program's initial record. If this value equals
-   * `#signature`, a new leader need not scan for records to migrate.
+   * The signature of a program that the records are known to fit. They fit if each record of the
+   * program's version has all fields of the program's initial record. If this value equals
+   * `#signature`, a sweep needs only the versions of the records.
    */
   #fits: string | undefined
   #unfitWrites = 0
+  /**
+   * The position at which the next sweep begins. Every replica infers it from the order in which
+   * outdated records are updated, because all replicas have their rows in the same order. A wrong
+   * value only costs time, because a sweep ends with the rows before this position.
+   */
+  #sweptTo: RawKey | undefined
+  /** The positions of the latest updates of outdated records, as long as they ascend. */
+  readonly #run: RawKey[] = []
+  /** The keys that the current log entry has replaced as a whole, and that had no recent change. */
+  readonly #replaced: string[] = []
 
   constructor(tree: Tree, queue: TimersAndTasks, context: RecordsContext) {
     super(tree, queue)
     this.members = context.members
+    this.indexStorage = context.indexStorage
     this.failed = new FailedOnDisk(context.members, (key) => this.get(key))
     this.#context = context
+    this.members.aheadBytesMax = () =>
+      Math.min(PAGE_AHEAD.bytes, PAGE_AHEAD.ratio * context.cacheBytesMax())
     this.#fits = this.#signature = JSON.stringify([
       context.program.version,
       context.program.initial,
@@ -152,9 +185,47 @@ export class DiskRecords extends RecordIndex {
     return this.#excessBytes >= EXCESS_BYTES_MAX
   }
 
+  override get preloads(): boolean {
+    return !this.members.isReplaced && this.members.storage.preloads
+  }
+
+  override preload(keys: readonly string[]): Promise<void> | undefined {
+    const { members } = this
+    const cold = this.preloads ? keys.filter((key) => !this.#isCached(key)) : []
+    if (cold.length === 0) return undefined
+    return members.storage.preloader.load([...new Set(cold)].map((key) => members.lookupOf(key)))
+  }
+
+  override readAhead(first: string, count: number): Promise<unknown> | undefined {
+    return this.#isCached(first) ? undefined : this.members.readFrom(first, count)
+  }
+
   override get(key: string): StoredRecord | undefined {
     this.#slotOf(key)
     return this.records[key]
+  }
+
+  override peek(key: string): readonly [StoredRecord | undefined, number] {
+    if (this.#isCached(key)) return super.peek(key)
+    const found = this.members.read('state', key)
+    return [found?.value as StoredRecord | undefined, found?.bytes ?? 0]
+  }
+
+  override noteAbsent(key: string): void {
+    if (this.#isCached(key)) return
+    const slot = emptySlot(key)
+    this.#slots.set(key, slot)
+    this.#bytes += slot.bytes
+  }
+
+  override jsonOf(key: string): string | undefined {
+    if (this.#isCached(key)) return super.jsonOf(key)
+    const stored = this.members.readRow('state', key)
+    return stored && jsonOfRow(stored.row)
+  }
+
+  override storedBytesOf(key: string): number {
+    return (this.#slotOf(key).bytes - SLOT_BYTES) / 2 - key.length
   }
 
   override keys(): never {
@@ -162,11 +233,15 @@ export class DiskRecords extends RecordIndex {
   }
 
   override scan(): KeyScan {
-    return this.#paced(this.members.ids('state'))
+    return this.#scanFrom(undefined)
   }
 
   override sortedKeys(first: string, count: number): KeyScan {
     return this.members.listedIds(first, count)
+  }
+
+  override reversedKeys(prefix: string, end: string | undefined, count: number): KeyScan {
+    return this.members.reversedIds(prefix, end, count)
   }
 
   override keysWithTimers(): KeyScan {
@@ -179,14 +254,27 @@ export class DiskRecords extends RecordIndex {
     return this.members.derivedIds(PINNED)
   }
 
-  override *keysToSweep(version: number): KeyScan {
+  override *keysToSweep(version: number, program: Program): KeyScan {
     this.writeDirty()
-    if (this.#fits === this.#signature && this.countBehind(version) === 0) return
+    const isDone = (): boolean => this.#fits === this.#signature && this.countBehind(version) === 0
+    if (isDone()) return
     const unfitWrites = this.#unfitWrites
     let allFit = true
-    for (const key of this.scan()) {
-      if (typeof key === 'string' && this.#isUnfit(this.get(key))) allFit = false
-      yield key
+    for (const key of this.#scanFrom(this.#sweptTo)) {
+      if (isDone()) return
+      if (typeof key !== 'string') {
+        yield key
+        continue
+      }
+      const row = this.#isCached(key) ? undefined : this.members.ahead.get(key)?.row
+      const own = row && versionOfRow(row)
+      if (own !== undefined && (this.#fits === this.#signature || own !== program.version)) {
+        if (own !== version) yield key
+        continue
+      }
+      const [record] = this.peek(key)
+      if (lacksFields(record, program)) allFit = false
+      if (isOutdated(record, version, program)) yield key
     }
     if (allFit && unfitWrites === this.#unfitWrites) this.#fits = this.#signature
   }
@@ -215,9 +303,10 @@ export class DiskRecords extends RecordIndex {
   override apply(change: Change): string {
     const key = change[1][1] ?? (change[2] as string)
     const slot = this.#slotOf(key)
+    if (!slot.isQueued) this.#noteFirstChange(key, slot, change[1].length === 1)
     this.#enqueue(key, slot)
     super.apply(change)
-    if (!this.dirty.has(key)) this.dirtyBytes += slot.bytes
+    if (!this.dirty.has(key) && this.#replaced.at(-1) !== key) this.dirtyBytes += slot.bytes
     this.dirty.add(key)
     if (change[1].length <= 2) this.#place(key, slot)
     // Ignore a rejection, because a failed disk read already stops the replica.
@@ -225,15 +314,32 @@ export class DiskRecords extends RecordIndex {
     return key
   }
 
-  /** Moves a record from the tree to the database tables, while a snapshot is being restored. */
-  adopt(key: string): void {
+  override flush(): void {
+    super.flush()
+    if (this.#replaced.length === 0) return
+    for (const key of this.#replaced.splice(0)) {
+      const slot = this.#slotOf(key)
+      // A command that creates a record changes it again.
+      if (slot.isUsed) continue
+      this.#write(key, slot)
+      this.dirty.delete(key)
+      if (!isPinned(slot)) this.#evict(key, slot)
+    }
+  }
+
+  /**
+   * Moves a record from the tree to the database tables, while a snapshot is being restored.
+   *
+   * @param item - the JSON of the snapshot's item that has the whole record, if it is known
+   */
+  adopt(key: string, item: string | undefined): void {
     const slot = emptySlot(key)
     this.#slots.set(key, slot)
     this.#bytes += slot.bytes
     this.enter(key)
     slot.isQueued = true
     this.#place(key, slot)
-    this.#write(key, slot)
+    this.#write(key, slot, item)
     if (!isPinned(slot)) this.#evict(key, slot)
   }
 
@@ -251,18 +357,21 @@ export class DiskRecords extends RecordIndex {
     this.writeDirty()
     const versions = [...this.sizeByVersion]
     const { size, failed } = this
-    return { size, versions, failed: failed.size, timers: this.queue.total, fits: this.#fits }
+    const [timers, fits] = [this.queue.total, this.#fits]
+    const indexes = this.indexStorage.describe()
+    return { size, versions, failed: failed.size, timers, fits, sweptTo: this.#sweptTo, indexes }
   }
 
   /**
    * Initializes this object from the tables that an earlier process has written. It reads only the
    * pinned records, and one example of a record whose migration has failed, if there is any.
    */
-  async open({ size, versions, failed, timers, fits }: SavedRecords): Promise<void> {
+  async open({ size, versions, failed, timers, fits, sweptTo }: SavedRecords): Promise<void> {
     this.size = size
     for (const [version, count] of versions) this.sizeByVersion.set(version, count)
     this.queue.unloaded = timers
-    this.#fits = fits
+    if ((this.sizeByVersion.get(this.#context.program.version) ?? 0) > 0) this.#fits = fits
+    this.#sweptTo = sweptTo
     for (const key of this.members.derivedIds(PINNED)) {
       if (typeof key === 'string') this.#enqueue(key, this.#slotOf(key))
       else await key
@@ -298,6 +407,26 @@ export class DiskRecords extends RecordIndex {
     }
   }
 
+  #isCached(key: string): boolean {
+    return this.#slots.has(key) || this.#pinned.has(key)
+  }
+
+  *#scanFrom(position: RawKey | undefined): KeyScan {
+    this.writeDirty()
+    yield* this.#paced(this.members.idsInRowOrder(position))
+  }
+
+  /** Called before the first change of a record since it was loaded. */
+  #noteFirstChange(key: string, { position }: Slot, isWhole: boolean): void {
+    if (isWhole) this.#replaced.push(key)
+    if (position === undefined) return
+    if (!isWhole && !lacksFields(this.records[key], this.#context.program)) return
+    const run = this.#run
+    if (position <= (run.at(-1) ?? '')) run.length = 0
+    // The run may end with records that commands have migrated, so only its start is certain.
+    if (run.push(position) === SWEPT_RUN) this.#sweptTo = run.splice(0)[0]
+  }
+
   /** Pauses a scan whose caller reads the records, so that the queued `trim` can run. */
   *#paced(scan: KeyScan): KeyScan {
     for (const key of scan) {
@@ -309,6 +438,9 @@ export class DiskRecords extends RecordIndex {
   async #loadFrom(nowMs: number): Promise<void> {
     const loading: { horizon: RawKey | undefined } = (this.#loading = { horizon: undefined })
     const { rows, rest } = await this.members.derivedPage(this.#horizon ?? DUE)
+    const due = rows.filter(([row]) => timeOf(row) <= nowMs + AHEAD_MS)
+    const preloading = this.preload(due.map(([row]) => idOf(row)))
+    if (preloading !== undefined) await preloading
     const loaded = (this.#loaded = new Set<string>())
     const bytesMax = DUE_RATIO * this.#context.cacheBytesMax()
     let [bytes, next] = [0, rest]
@@ -375,6 +507,8 @@ export class DiskRecords extends RecordIndex {
   }
 
   #evict(key: string, slot: Slot): void {
+    assert(!this.dirty.has(key), 'a record is written before it is evicted')
+    assert(!isPinned(slot), 'a record with tasks or failures stays in memory')
     if (slot.isQueued && slot.wake !== undefined) {
       const { size } = this.queue
       this.leaveQueues(key)
@@ -407,7 +541,7 @@ export class DiskRecords extends RecordIndex {
     }
   }
 
-  #write(key: string, slot: Slot): void {
+  #write(key: string, slot: Slot, item?: string): void {
     const record = this.records[key]
     if (isPinned(slot)) this.#pinnedBytes -= slot.bytes
     this.#setWake(slot, record && wakeOf(key, record))
@@ -420,12 +554,13 @@ export class DiskRecords extends RecordIndex {
     else this.#bytes -= slot.bytes
     slot.bytes = SLOT_BYTES + 2 * key.length
     if (record !== undefined) {
-      slot.bytes += 2 * this.members.write(slot.position as RawKey, key, record, slot.hasRow)
+      const position = defined(slot.position, 'a record gets its position when it is created')
+      slot.bytes += 2 * this.members.write(position, key, record, slot.hasRow, item)
       slot.hasRow = true
     }
     this.#bytes += slot.bytes
     if (isPinned(slot)) this.#pinnedBytes += slot.bytes
-    const isUnfit = this.#isUnfit(record)
+    const isUnfit = lacksFields(record, this.#context.program)
     if (isUnfit) this.#unfitWrites++
     // Reset `#fits` if the record does not fit this host's program. Also reset `#fits` if it holds
     // another program's signature, because this host cannot check the record against that program.
@@ -439,12 +574,6 @@ export class DiskRecords extends RecordIndex {
     if (before !== undefined) derived.set(before, undefined, true)
     if (wake !== undefined) derived.set(wake, MARK, false)
     slot.wake = wake
-  }
-
-  #isUnfit(record: StoredRecord | undefined): boolean {
-    const { version, initial } = this.#context.program
-    if (record?.state === undefined) return false
-    return record.version !== version || fieldsToAdd(record, initial).length > 0
   }
 }
 

@@ -14,8 +14,8 @@ import { ByteWriter, assert, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
 import { Garbage } from '../../disk/garbage.ts'
-import { SESSION_ROWS_FORMAT } from '../../disk/records.ts'
-import type { Generation, Records, Root } from '../../disk/records.ts'
+import { SESSION_ROWS_FORMAT } from '../../disk/shard-storage.ts'
+import type { Generation, ShardStorage, Root } from '../../disk/shard-storage.ts'
 import { encodeTree } from '../../json/snapshot.ts'
 import { Tree } from '../../json/tree.ts'
 import type { TreeSizes } from '../../json/tree.ts'
@@ -27,6 +27,7 @@ import type { Restorable, StagedPages, StateStorage } from '../state/state-stora
 import { TimersAndTasks } from '../store/tasks/task-index.ts'
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
 import { DiskCallers } from './disk-callers.ts'
+import { DiskIndexes } from './disk-indexes.ts'
 import { DiskMembers } from './disk-members.ts'
 import { DiskPages, deletePages } from './disk-pages.ts'
 import { DiskRecords } from './disk-records.ts'
@@ -46,6 +47,8 @@ const COMMIT = { records: 256, recordBytes: 4_194_304, bytes: 524_288 }
  * until the current disk write ends.
  */
 const BACKLOG_MAX = 4
+/** The progress of an index's build is committed after this many records at the latest. */
+const BUILD_RECORDS_MAX = 4_096
 
 /**
  * The first of the root's two parts. The second part is a snapshot of the state machine without the
@@ -80,12 +83,14 @@ export interface StateContext {
 export class DiskState implements StateStorage {
   /**
    * Whether new data is being refused for lack of disk space. If so, the database is compacted even
-   * when compaction frees only a little space.
+   * when compaction frees only a little space, and builds of indexes pause.
    */
   isSpaceLow: () => boolean = () => false
+  /** The host's monotonic time in milliseconds, by which slow reads are recognized. */
+  now: () => number = () => 0
   /** Whether all hosts have the feature `session-rows`, so that no host is about to be rolled back. */
   allowsSessionRows: () => boolean = () => false
-  readonly #storage: Records
+  readonly #storage: ShardStorage
   readonly #context: StateContext
   #root: Root | undefined
   readonly #saved: Saved | undefined
@@ -101,6 +106,8 @@ export class DiskState implements StateStorage {
    */
   #index: LogIndex | undefined = 0
   #bytesSinceCommit = 0
+  /** The number of records that builds of indexes have read since the last commit. */
+  #builtSinceCommit = 0
   #isApplying = false
   /** The generation of the last commit, and the generations that were created since then. */
   #generations: DiskMembers[] = []
@@ -115,11 +122,12 @@ export class DiskState implements StateStorage {
   #firstPages = 0
   #garbage = this.#garbageFrom(0)
 
-  constructor(storage: Records, root: Root | undefined, context: StateContext) {
+  constructor(storage: ShardStorage, root: Root | undefined, context: StateContext) {
     this.#storage = storage
     this.#root = root
     this.#saved = root && savedIn(root)
     this.#context = context
+    storage.preloader.now = () => this.now()
   }
 
   /**
@@ -127,9 +135,10 @@ export class DiskState implements StateStorage {
    * before {@link start}.
    */
   get savedBytes(): number {
-    return this.#saved === undefined
-      ? 0
-      : Object.assign(new Tree(), { sizes: this.#saved.sizes }).bytes
+    if (this.#saved === undefined) return 0
+    const { sizes, records } = this.#saved
+    const indexBytes = records.indexes?.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0
+    return Object.assign(new Tree(), { sizes }).bytes + indexBytes
   }
 
   /**
@@ -183,6 +192,11 @@ export class DiskState implements StateStorage {
     this.#records.members.captures.deleteAbandoned()
     try {
       this.#storage.check()
+      const { indexStorage } = this.#records
+      // An idle shard may not commit for a long time, so commit now or after the current entry.
+      if (!indexStorage.hasDropped) indexStorage.deleteUnused()
+      else if (this.#isApplying) this.#bytesSinceCommit += COMMIT.bytes
+      else this.#commit()
       if (this.#garbage.isLarge) this.#garbage.compact(this.#storage)
     } catch {
       // A write failed earlier, while the log was being applied. `check` has already reported that
@@ -197,7 +211,7 @@ export class DiskState implements StateStorage {
   async close(): Promise<void> {
     try {
       await this.#storage.writing
-      if (this.#bytesSinceCommit > 0 && !this.#isApplying) this.#commit()
+      if (this.#bytesSinceCommit + this.#builtSinceCommit > 0 && !this.#isApplying) this.#commit()
       await this.#storage.writing
     } catch {
       // Ignore the error, because the storage has already reported it through `onFailure`.
@@ -213,12 +227,23 @@ export class DiskState implements StateStorage {
     const tree = new Tree({ isCache: true })
     fill(tree)
     this.#generations.push(members)
+    const indexStorage = new DiskIndexes({
+      ...this.#context,
+      members,
+      saved: saved && (saved.records.indexes ?? []),
+      now: () => this.now(),
+      isSpaceLow: () => this.isSpaceLow(),
+      canSave: () => this.#canCommit,
+      save: (records, isComplete) => this.#saveBuild(records, isComplete),
+    })
     return {
       tree,
       records: new DiskRecords(tree, new TimersAndTasks({}), {
         ...this.#context,
         members,
         onLoaded,
+        indexStorage,
+        cacheBytesMax: () => this.#context.cacheBytesMax() - indexStorage.cacheBytes,
       }),
       callers: new DiskCallers(tree, members, onLoaded),
     }
@@ -257,6 +282,11 @@ export class DiskState implements StateStorage {
     return this.#machine.records as DiskRecords
   }
 
+  /** While an entry or a snapshot is being applied, the tables do not match any log index. */
+  get #canCommit(): boolean {
+    return !this.#isApplying && this.#index !== undefined
+  }
+
   get #pages(): DiskPages {
     return this.#outer.progress.pages as DiskPages
   }
@@ -272,6 +302,10 @@ export class DiskState implements StateStorage {
       if (results.length === commands.length) return results
       // Apply one entry at a time, because a short entry can load and change a large record.
       const command = commands[results.length] as Command
+      assert(
+        command.index >= (this.#index ?? 0),
+        'the stored state never returns to an earlier entry',
+      )
       const onApplied = (one: readonly Uint8Array[]): void => {
         results.push(...one)
         this.#index = command.index
@@ -301,6 +335,18 @@ export class DiskState implements StateStorage {
     )
     if (load >= 1 && writing === undefined) this.#commit()
     return load >= BACKLOG_MAX ? writing : undefined
+  }
+
+  /** A build waits for the disk long before commands would, so that it cannot make them wait. */
+  #saveBuild(records: number, isComplete: boolean): Promise<void> | undefined {
+    this.#builtSinceCommit += records
+    const isDue =
+      this.#builtSinceCommit >= BUILD_RECORDS_MAX ||
+      this.#records.members.changedBytes >= BUFFERED_BYTES_MAX
+    if (!(isDue || isComplete) || !this.#canCommit) return undefined
+    const { writing } = this.#storage
+    this.#commit()
+    return writing
   }
 
   #takeSnapshot(): ReturnType<Restorable['snapshot']> {
@@ -349,7 +395,7 @@ export class DiskState implements StateStorage {
     const index = this.#index
     if (index === undefined) return
     this.#storage.check()
-    this.#bytesSinceCommit = 0
+    this.#bytesSinceCommit = this.#builtSinceCommit = 0
     const records = this.#records
     const { members } = records
     const garbage = this.#garbage
@@ -358,6 +404,7 @@ export class DiskState implements StateStorage {
     const format = this.#sessions && SESSION_ROWS_FORMAT
     this.#storage.commit(members.generation, members.save(), root, format)
     this.#deleteUnused(members)
+    records.indexStorage.deleteUnused()
     if (garbage.isLarge || (garbage.exists && this.isSpaceLow())) garbage.compact(this.#storage)
     records.trim()
   }

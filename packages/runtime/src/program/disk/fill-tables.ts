@@ -1,6 +1,7 @@
 // Reads a shard's snapshot into new database tables. The whole state is never in memory at once:
-// each record is decoded and then moved to the tables.
+// each record is decoded and then moved to the tables. Its row reuses the JSON of the snapshot.
 import { ItemReader } from '../../json/snapshot.ts'
+import type { Item } from '../../json/snapshot.ts'
 import { emptyLike, isContainer, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 import { checkSnapshotFormat } from '../state/formats.ts'
@@ -34,7 +35,7 @@ export async function fillTables(
   const { storage, generation } = members
   const [reader, items] = [new ItemReader(), new Items(parts)]
   for await (const chunk of chunks) {
-    for (const item of reader.read(chunk)) items.add(...item)
+    for (const [item, json] of reader.readWithJson(chunk)) items.add(item, json)
     if (members.changedBytes < BUFFERED_BYTES_MAX) continue
     await storage.writing
     storage.check()
@@ -58,13 +59,15 @@ class Items {
   #member = ''
   /** The key of the row that is being read. Items of depth 2 or more belong to this row. */
   #row: string | undefined
+  /** The JSON of that row's item, if it is known and the row has no other item. */
+  #json: string | undefined
 
   constructor(parts: DiskParts) {
     this.#parts = parts
     this.#parents = [parts.tree.root]
   }
 
-  add(depth: number, key: string, value: unknown): void {
+  add([depth, key, value]: Item, json?: string): void {
     const { tree } = this.#parts
     if (depth <= 1) this.endRow()
     if (depth === 0) this.#member = key
@@ -73,11 +76,12 @@ class Items {
     if (depth === 0 && isContainer(value) && key in tree.root) this.#parents[1] = tree.root[key]
     else if (depth === 0 && isContainer(value) && isLarge) {
       tree.put(tree.root, key, (this.#parents[1] = emptyLike({})))
-      for (const id of Object.keys(value)) this.add(1, id, value[id])
+      for (const id of Object.keys(value)) this.add([1, id, value[id]])
     } else {
       const parent = this.#parents[depth] as Container
       tree.put(parent, key, (this.#parents[depth + 1] = withoutPrototypes(value)))
       if (depth === 1 && isLarge) this.#row = key
+      this.#json = depth === 1 ? json : undefined
     }
   }
 
@@ -86,7 +90,7 @@ class Items {
     const [member, id] = [this.#member, this.#row]
     this.#row = undefined
     if (id === undefined || !isMember(member)) return
-    if (member === 'state') return records.adopt(id)
+    if (member === 'state') return records.adopt(id, this.#json)
     const table = tree.root[member] as Container
     const row = table[id] as Row
     tree.put(table, id, undefined)

@@ -53,7 +53,7 @@ export interface Run {
    */
   readonly call: string
   /**
-   * For an `each` query, which runs on many records, the key of the current record.
+   * For an `each` query, which runs on many records, the key or index entry of the current record.
    */
   readonly key?: string | undefined
 }

@@ -35,6 +35,8 @@ export const PEER_REQUESTS = {
   query: 3,
   keep: 4,
   each: 5,
+  entries: 6,
+  listed: 7,
 } as const
 
 /** A member's response to the survey. */

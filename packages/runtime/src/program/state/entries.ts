@@ -98,7 +98,16 @@ export type HandoverEntry =
    * Carries the next piece of the data that is being copied into a new shard. The data consists of
    * lines of steps, like the text of a batch. Pieces are numbered from 1.
    */
-  | { readonly type: 'install'; readonly token: string; readonly piece: number }
+  | {
+      readonly type: 'install'
+      readonly token: string
+      readonly piece: number
+      /**
+       * Promises that the shard has none of the records that end in this piece, so that a shard on
+       * disk need not look them up. A replica that ignores this field reaches the same state.
+       */
+      readonly areNew?: true | undefined
+    }
   /** Makes a new shard start serving requests. */
   | {
       readonly type: 'own'

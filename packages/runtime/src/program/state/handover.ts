@@ -40,7 +40,7 @@ export interface HandoverTarget {
    */
   empty(): void
   /** Applies the changes in the complete lines of `text`, and returns the remaining text. */
-  applyLines(text: string): string
+  applyLines(text: string, areNew?: true): string
   /**
    * Completes a change of stage after `enter`. It sets the state's revision (the log index of its
    * last change), and starts or stops the shard's timers and tasks.
@@ -95,7 +95,9 @@ function fill(
     case 'install': {
       if (entry.token !== token || entry.piece > pieces + 1) return false
       if (entry.piece <= pieces) return true
-      const left = text.includes('\n') ? [shard.applyLines(rest.join('') + text)] : [...rest, text]
+      const left = text.includes('\n')
+        ? [shard.applyLines(rest.join('') + text, entry.areNew)]
+        : [...rest, text]
       shard.enter({ ...filling, pieces: entry.piece, rest: left })
       return true
     }

@@ -88,7 +88,9 @@ export interface ShardState {
 export type CommandKind = 'command' | 'timer'
 
 /** A position in a batch of commands. The writes made after it can be rolled back. */
-export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth', number>>
+export type Savepoint = Readonly<
+  Record<'writes' | 'steps' | 'length' | 'growth' | 'entryBytes', number>
+>
 
 export type RunResult = { readonly response: string; readonly hasChanged: boolean }
 

@@ -9,7 +9,7 @@ import { cancelTimer, forgetFailure } from './timers/failed-timers.ts'
 import type { Program } from '../program.ts'
 import type { Identities } from './tasks/identities.ts'
 import { newTask } from './tasks/stored-task.ts'
-import { FAILURES_ID, neverDue } from './timers/stored-timers.ts'
+import { FAILURES_ID, neverDue, withRestriction } from './timers/stored-timers.ts'
 import type { StoredTimer, StoredTimers } from './timers/stored-timers.ts'
 import type { StoredTask } from './tasks/stored-task.ts'
 
@@ -51,19 +51,27 @@ export interface Run {
    * stored, for example when a query migrates a record only to read it.
    */
   readonly identities?: Identities
+  /** Whether `allowCall` must allow the command's calls to other records. */
+  readonly isRestricted?: boolean
+  /** Runs a command or query of another record. It is absent in a migration. */
+  readonly callRecord?: (key: unknown, name: string, args: readonly unknown[]) => unknown
 }
 
 /**
  * Creates the `this` of a command or migration. The methods are closures, so they also work if the
  * application destructures `this`.
  */
-export function commandContext({ commands }: Program, run: Run): object {
+export function commandContext(program: Program, run: Run): object {
+  const { commands, tagOf } = program
   const { scope, user, key, shard, target, now, identities } = run
   const store = (id: string, timer: StoredTimer | StoredTask): void => {
     if (id === FAILURES_ID)
       throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
     forgetFailure(timersOf(scope), id)
-    timersOf(scope)[id] = { ...timer, user, key: target.timerKey }
+    const work = { ...timer, user, key: target.timerKey }
+    // Only the commands of a key with a hash tag can call other records, so no other needs the mark.
+    const canCall = typeof tagOf?.(key as string) === 'string'
+    timersOf(scope)[id] = canCall ? withRestriction(work, run.isRestricted === true) : work
   }
   return {
     user,
@@ -89,7 +97,28 @@ export function commandContext({ commands }: Program, run: Run): object {
     },
     cancel: (id: string): boolean => scope.timers !== undefined && cancelTimer(scope.timers, id),
     delete: target.delete,
+    call(otherKey: unknown, ...rest: unknown[]): object {
+      if (rest.length === 0) return functionsOf(program, run, otherKey)
+      throw new TypeError('this.call takes only a key; write this.call(key).name(arguments)')
+    },
   }
+}
+
+/** Returns the result of `this.call(key)`: the store's commands and queries, bound to that key. */
+function functionsOf(
+  { form, commands, queries }: Program,
+  { callRecord }: Run,
+  key: unknown,
+): object {
+  if (form !== 'perKey')
+    throw new TypeError('this.call needs perKey; with initial, change the state of the shard')
+  if (callRecord === undefined)
+    throw new TypeError('a migration cannot call a record; schedule a command that calls it')
+  const get = (_: object, name: string): unknown =>
+    Object.hasOwn(commands, name) || Object.hasOwn(queries, name)
+      ? (...args: unknown[]) => callRecord(key, name, args)
+      : undefined
+  return new Proxy({}, { get })
 }
 
 /** Returns `scope.timers` for writing, and first creates that object if it is missing. */

@@ -1,8 +1,12 @@
 // Backups during transfers between records, stores and keys, under crashes, reshards and a migration. Every backup must
 // restore the total that the cluster has always had. SOAK_SEED sets the first seed.
 import { defineStore, hostStore, withTasks } from '@quorate/cluster'
+import type { HostStoreOptions } from '@quorate/cluster'
 import { createRandom, isQuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { HostedKv } from '@quorate/kv'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
+import { hostsOnDisk } from '@quorate/test-support/storage/hosts-on-disk'
 import { expect, test } from 'vitest'
 import { sampled } from '../sample.ts'
 import { MEMBERS, inWorld } from './reshard-world.ts'
@@ -13,6 +17,7 @@ const FIRST = Number(process.env.SOAK_SEED ?? 1)
 const SEEDS = Array.from({ length: sampled(40) }, (_, at) => FIRST + at)
 const NAMES = Array.from({ length: 12 }, (_, at) => `account-${at}`)
 const PATIENT = { timeoutMs: 60_000 }
+const SYNC_MS = 5
 
 const vault = defineStore({
   name: 'vault',
@@ -22,7 +27,19 @@ const vault = defineStore({
   queries: { cents: (state) => state.cents },
 })
 
-function openBank(kv: HostedKv, shards: number, version: number) {
+/** Returns where a starting host keeps its accounts. The seed chooses the hosts that have them on disk. */
+function accountDisks(seed: number): (kv: HostedKv) => HostStoreOptions {
+  const databases = new Map<string, FakeDatabase>()
+  return ({ host, cluster }) => {
+    if (!hostsOnDisk(seed).includes('abcd'.charAt(MEMBERS.indexOf(host)))) return {}
+    const database = databases.get(host)?.afterCrash() ?? new FakeDatabase()
+    database.beforeWrite = () => sleep(cluster!.host.clock, SYNC_MS)
+    databases.set(host, database)
+    return { database, databaseCacheBytes: 1_024 }
+  }
+}
+
+function openBank(kv: HostedKv, shards: number, version: number, disk: HostStoreOptions) {
   const accounts = defineStore({
     name: 'accounts',
     shards,
@@ -49,7 +66,7 @@ function openBank(kv: HostedKv, shards: number, version: number) {
       else await this.use(accounts).key(to, { idempotencyKey }).receive(cents)
     },
   })
-  return { kv, accounts: hostStore(kv.cluster, hosted), vault: hostStore(kv.cluster, vault) }
+  return { kv, accounts: hostStore(kv.cluster, hosted, disk), vault: hostStore(kv.cluster, vault) }
 }
 
 type Bank = ReturnType<typeof openBank>
@@ -71,8 +88,9 @@ async function takeBackups(seed: number): Promise<Uint8Array[][]> {
   const random = createRandom(seed)
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)]!
   const [banks, upgraded] = [new Map<string, Bank>(), new Set<string>()]
+  const diskOf = accountDisks(seed)
   const onStart = (kv: HostedKv): void =>
-    void banks.set(kv.host, openBank(kv, 3, upgraded.has(kv.host) ? 2 : 1))
+    void banks.set(kv.host, openBank(kv, 3, upgraded.has(kv.host) ? 2 : 1, diskOf(kv)))
   const backups: Uint8Array[][] = []
   await inWorld(
     { seed, shards: 2, onStart, databases: drawDatabases(seed, MEMBERS) },
@@ -137,7 +155,7 @@ test.each(SEEDS)('every backup restores the right total (SOAK_SEED=%i)', async (
   for (const [at, chunks] of (await takeBackups(seed)).entries()) {
     let bank!: Bank
     const onStart = (kv: HostedKv): void =>
-      void (bank = openBank(kv, [3, 2, 5][(seed + at) % 3]!, 2))
+      void (bank = openBank(kv, [3, 2, 5][(seed + at) % 3]!, 2, accountDisks(seed + at)(kv)))
     const databases = drawDatabases(seed + at, ['h1'])
     await inWorld({ seed, members: ['h1'], shards: 1, onStart, databases }, async (world) => {
       await bank.kv.restore(async function* () {

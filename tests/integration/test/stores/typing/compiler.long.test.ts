@@ -45,7 +45,7 @@ beforeAll(() => {
   }
   write('tsconfig.json', JSON.stringify({ compilerOptions, include: ['*.ts'] }))
   write('package.json', '{ "type": "module" }')
-  for (const file of ['correct.ts', 'admin.ts'])
+  for (const file of ['correct.ts', 'admin.ts', 'indexes.ts'])
     write(file, readFileSync(new URL(file, import.meta.url), 'utf8'))
   write('program.ts', PROGRAM)
   for (const [at, [, right, wrong]] of MISTAKES.entries())

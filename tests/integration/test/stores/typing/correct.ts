@@ -238,4 +238,40 @@ store.use(JSON.parse('a definition of type any')).shard(0)
 declare const use: <C, Q>(definition: StoreDefinition<C, Q>) => StoreClient<C, Q>
 export const mocks: Pick<Store, 'use'>[] = [{ use }, { use: (definition) => use(definition) }]
 
+const accounts = defineStore({
+  name: 'accounts',
+  perKey: { cents: 0, owners: [] as string[] },
+  commands: {
+    transfer(account, to: string, cents: number) {
+      typeOf(this.call(to).deposit(`${cents}`)).is<number>(true)
+      typeOf(this.call([to, 1]).owners()).is<string[]>(true)
+      close(this, to)
+      return (account.cents -= cents)
+    },
+    deposit: (account, cents: number) => (account.cents += cents),
+    sum(account, [next, ...rest]: string[]): number {
+      return account.cents + (next === undefined ? 0 : this.call(next).sum(rest))
+    },
+    // These results are `any`, but the other functions keep their types.
+    forward(_account, to: string) {
+      return this.call(to).forward(to)
+    },
+    peek(_account, to: string) {
+      const owners = this.call(to).owners()
+      return { owners, key: this.key }
+    },
+  },
+  queries: { owners: (account) => account.owners },
+  schemas: { deposit: [z.string().transform(Number)] },
+  internal: ['deposit'],
+  allowCall: ({ user, key, name }) => name === 'deposit' && key.startsWith(`{${user}}`),
+})
+function close(self: KeyCommandContext, key: string): void {
+  self.call(key).anything()
+}
+typeOf(await store.use(accounts).key('a').transfer('b', 1)).is<number>(true)
+typeOf(await store.use(accounts).key('a').sum(['b'])).is<number>(true)
+typeOf(await store.use(accounts).key('a').owners()).is<string[]>(true)
+typeOf((await store.use(accounts).key('a').peek('b')).key).is<string>(true)
+
 await serveStores({ ...serving, stores: [store.use(orders), store.use(counter)] })

@@ -14,7 +14,8 @@ const PROGRAM = `
 import { connect, connectStore, defineStore, jsonCodec, openStore } from 'quorate'
 export const carts = defineStore({
   name: 'carts',
-  perKey: { size: 0 },
+  perKey: { size: 0, tags: [] as string[] },
+  indexes: { bySize: ['size'], byTag: ['tags[]', 'size'] },
   commands: { add: (cart) => ++cart.size },
   queries: { size: (cart) => cart.size },
 })
@@ -27,6 +28,8 @@ export const client = store.use(carts)
 export const cart = (id: string) => client.key(id)
 export const liveCart = (id: string) => client.watch.key(id).size()
 export const cartIds = () => client.keys()
+export const largest = () => client.each({ index: 'bySize', reverse: true }).size()
+export const { each } = client
 export const codec = jsonCodec<number>()
 export const prices = kv.at('prices/', codec)
 export const price = (id: string) => prices.get(id)

@@ -33,6 +33,10 @@ const books = defineStore({
     mailed(_book, _receipt: number) {},
     extend(_book, _until: number) {},
     discard() {},
+    swap(book, other: string) {
+      this.call(other).lend(book.reader, 3)
+      book.loan.due = this.call(other).due() + 1
+    },
   },
   internal: ['mailed', 'due'],
   queries: {
@@ -88,6 +92,14 @@ export const MISTAKES: readonly Mistake[] = [
   ],
   ['a result of another type', 'next: string', 'next: number', "type 'number"],
 
+  [
+    'an unknown function of another record',
+    '(other).lend',
+    '(other).lent',
+    "'lent' does not exist",
+  ],
+  ['a wrong argument for another record', 'book.reader, 3', 'book.reader, other', "type 'number'"],
+  ['a wrong result of another record', '.due() + 1', '.next()', "type 'number'"],
   ['a Set in the state', 'due: 0', 'due: 0, fees: [new Set()]', 'a Map or Set is not JSON'],
   ['a query that changes an array', '.at(0)', '.shift()', 'a query must not change the state'],
   ['a wrong timer in a migration', "'everyone'", '7', "type 'string'"],

@@ -3,8 +3,8 @@
 //
 // When data shrinks, the store cannot tell which user had added the removed bytes. It first reduces
 // the charge of the user who made the change. If that charge is too small, it reduces the other
-// charges, largest first. The charges of a record never add up to more than the record's size, so
-// deleting the record clears them all.
+// charges, largest first. A record's size includes its index entries, and deleting the record
+// clears all its charges.
 import { QuorateError, compareIds } from '@quorate/core'
 import type { CallRequest } from '../../calls/messages.ts'
 import type { CallerRows } from './caller-rows.ts'
@@ -19,6 +19,30 @@ export function checkUserBytes(rows: CallerRows, { user, bytesMax }: Payer, byte
   if (rows.bytesOf(user ?? null) + bytes <= bytesMax) return
   const message = `a user is limited to ${bytesMax} stored bytes in this part of the store; delete some data first`
   throw new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+/** Returns the bytes that a user is charged for one record. */
+export function chargedBytes(
+  rows: CallerRows,
+  key: string | null,
+  user: string | undefined,
+): number {
+  return (rows.get('charges', rowId(key, user ?? null)) ?? 0) as number
+}
+
+/**
+ * Returns how much a user's charges grow if records change by `growths`. The sum of the growths can
+ * be less, because a record can shrink by bytes that other users have added.
+ */
+export function chargedGrowth(
+  rows: CallerRows,
+  user: string | undefined,
+  growths: ReadonlyMap<string | null, number>,
+): number {
+  let sum = 0
+  for (const [key, growth] of growths)
+    sum += growth >= 0 ? growth : Math.max(growth, -chargedBytes(rows, key, user))
+  return sum
 }
 
 /**

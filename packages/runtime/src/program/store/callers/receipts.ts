@@ -7,7 +7,7 @@
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isContainer } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
-import { errorResponse, isBugResponse, isErrorResponse } from '../../calls/messages.ts'
+import { errorResponse, isErrorResponse, isFaultResponse } from '../../calls/messages.ts'
 import type { CallRequest } from '../../calls/messages.ts'
 import { sha256 } from '../tasks/sha256.ts'
 import { chargeOf, rowId } from './caller-tables.ts'
@@ -74,7 +74,7 @@ export function expiryOf(runner: CommandRunner, windowMsMax: number = Infinity):
  * stored: the command has changed nothing, and a retry may succeed once the cause is fixed.
  */
 function isFinal(response: string): boolean {
-  return !isBugResponse(response) && !response.startsWith('{"error":{"name":"QuorateError"')
+  return !isFaultResponse(response)
 }
 
 /**

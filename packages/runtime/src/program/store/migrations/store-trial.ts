@@ -51,6 +51,8 @@ export function trialOf({ host, machine: { program } }: ProgramContext): StoreTr
 export class StoreTrial {
   /** The error message of the last trial, if it failed. */
   failure: string | undefined
+  /** The records that the running trial has tried, of all that it must try. */
+  progress: { done: number; readonly total: number } | undefined
   /** The store's replicas on this host that have caught up with their logs. */
   readonly #shards = new Set<ProgramContext>()
   /** The replicas whose records are already counted in `#tally`. */
@@ -97,7 +99,9 @@ export class StoreTrial {
     if (applyBacklogOf(clock).isBehind && !this.#hasAllShards(shard))
       this.#progressAtMs = clock.now()
     if (!this.#counted.has(shard) && clock.now() >= this.#retryAtMs && this.#hasAllShards(shard))
-      this.#running ??= this.#tryAll(shard).finally(() => (this.#running = undefined))
+      this.#running ??= this.#tryAll(shard).finally(
+        () => (this.#running = this.progress = undefined),
+      )
     await this.#running
   }
 
@@ -111,7 +115,11 @@ export class StoreTrial {
     const beganMs = host.clock.now()
     const tally = { ...this.#tally, named: [...this.#tally.named] }
     const shards = [...this.#shards].filter((shard) => !this.#counted.has(shard))
-    for (const shard of shards) if (!isHopeless(tally, program)) await count(shard, tally)
+    const tried = shards.filter(needsTrial)
+    const total = tried.reduce((sum, shard) => sum + shard.machine.records.size, 0)
+    const progress = { done: 0, total }
+    if (total > 0) this.progress = progress
+    for (const shard of tried) if (!isHopeless(tally, program)) await count(shard, tally, progress)
     const { passed, failed, stopped, named } = tally
     const [first] = named
     const fields = { store, passed, failed, error: first?.thrown, stack: stackOf(first?.thrown) }
@@ -147,6 +155,11 @@ function isOld({ machine }: ProgramContext): boolean {
   return handover === undefined && version > 0 && version < program.version
 }
 
+function needsTrial(shard: ProgramContext): boolean {
+  const { program, version } = shard.machine
+  return isOld(shard) && migrationsAfter(program, version).length > 0
+}
+
 function isTolerated({ failed }: Tally, program: Program): boolean {
   return failed <= (program.migrationFailuresMax ?? 0)
 }
@@ -157,10 +170,15 @@ function isHopeless(tally: Tally, program: Program): boolean {
 }
 
 /** Tries the migration on a shard's records, and adds the results to the tally. */
-async function count(shard: ProgramContext, tally: Tally): Promise<void> {
-  const { program, version } = shard.machine
-  if (!isOld(shard) || migrationsAfter(program, version).length === 0) return
+async function count(
+  shard: ProgramContext,
+  tally: Tally,
+  progress: NonNullable<StoreTrial['progress']>,
+): Promise<void> {
+  const { program } = shard.machine
+  if (!needsTrial(shard)) return
   for await (const results of tryRecords(shard)) {
+    progress.done = Math.min(progress.total, progress.done + results.length)
     for (const result of results) {
       if (result === 'passed') tally.passed++
       if (typeof result === 'string') continue

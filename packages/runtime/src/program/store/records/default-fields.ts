@@ -14,6 +14,8 @@ import { newFields, valueAt } from '../../../json/new-fields.ts'
 import type { Field } from '../../../json/new-fields.ts'
 import { isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
+import type { Program } from '../../program.ts'
+import { needsMigration } from './record.ts'
 import type { StoredRecord } from './record.ts'
 
 const NONE: readonly Field[] = []
@@ -25,6 +27,21 @@ export function fieldsToAdd(
 ): readonly Field[] {
   if (hasAll(state, defaults)) return NONE
   return newFields(state, defaults).filter((field) => removed?.includes(pathText(field)) !== true)
+}
+
+/** Whether a record has the program's version, but must be given some of its default fields. */
+export function lacksFields(record: StoredRecord | undefined, program: Program): boolean {
+  if (record?.state === undefined || record.version !== program.version) return false
+  return fieldsToAdd(record, program.initial).length > 0
+}
+
+/** Whether a record needs a migration to the shard's `version`, or default fields. */
+export function isOutdated(
+  record: StoredRecord | undefined,
+  version: number,
+  program: Program,
+): boolean {
+  return needsMigration(record, version) || lacksFields(record, program)
 }
 
 /**

@@ -4,6 +4,7 @@
 import { isInteger } from '@quorate/core/internal'
 import { isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
+import { isDelayList } from '../tasks/stored-task.ts'
 import { FAILURES_ID } from '../timers/stored-timers.ts'
 
 type Check = (value: unknown) => boolean
@@ -40,6 +41,7 @@ function isTaskState(task: unknown): boolean {
     failed: maybeText,
     attempts: isCount,
     timeoutMs: isCount,
+    retryDelaysMs: optional(isDelayList),
     at: isTime,
     started: isCount,
     failures: optional(isCount),

@@ -6,6 +6,7 @@
 //
 // The writes are part of an ordinary batch of commands. A batch takes effect only if the state has
 // not changed since the batch read it, so checking an `etag` and writing the record are atomic.
+import type { Clock } from '@quorate/core'
 import { addFields } from '../../../json/new-fields.ts'
 import { Shapes } from '../../../json/shapes.ts'
 import type { Container } from '../../../json/values.ts'
@@ -18,6 +19,11 @@ import type { RecordDocument } from './record-document.ts'
 import { deleteRecord } from './record-writes.ts'
 import { needsMigration } from './record.ts'
 import type { StoredRecord } from './record.ts'
+
+/** A request with `resendsRest` ends once its batch changes this many bytes of index entries. */
+const ENTRY_BYTES_MAX = 8_388_608
+/** Such a request also ends after this time, because commands wait for its batch. */
+const WRITE_MS_MAX = 20
 
 /**
  * A request to write documents to one shard. The sender must have validated the documents, and
@@ -32,6 +38,7 @@ export interface WriteRequest {
   /**
    * Whether the sender repeats the documents that get no outcome. Small documents can name large
    * records, so a shard on disk then stops once it has loaded as much as it should hold at a time.
+   * A write also stops if it takes long.
    */
   readonly resendsRest?: boolean | undefined
 }
@@ -47,7 +54,7 @@ export type WriteOutcome = 'created' | 'replaced' | 'deleted' | 'unchanged' | Re
 export interface WriteResult {
   /** One outcome per document, in the order of the request. See also `resendsRest`. */
   readonly outcomes: readonly WriteOutcome[]
-  /** The change in the shard's size, in bytes. */
+  /** The change in the shard's size, in bytes. Only a dry run measures it. */
   readonly growth: number
 }
 
@@ -56,13 +63,22 @@ type Plan = readonly [outcome: WriteOutcome, after?: StoredRecord]
 /**
  * Writes every document that is valid and does not conflict with the stored record. If these writes
  * would exceed the quota, it throws and writes nothing.
+ *
+ * @param clock - limits the time of a request with `resendsRest`
  */
-export function writeRecords(runner: CommandRunner, request: WriteRequest): WriteResult {
+export function writeRecords(
+  runner: CommandRunner,
+  request: WriteRequest,
+  clock?: Pick<Clock, 'now'>,
+): WriteResult {
+  const untilMs = (clock?.now() ?? 0) + WRITE_MS_MAX
   let result: WriteResult = { outcomes: [], growth: 0 }
   runner.atomically(true, () => {
-    result = planWrites(runner.machine, request, (key, after) =>
-      after === undefined ? deleteRecord(runner, key) : runner.writes.putRecord(key, after),
-    )
+    const write = (key: string, after: StoredRecord | undefined): void =>
+      after === undefined ? deleteRecord(runner, key) : runner.writes.putRecord(key, after)
+    const isFull = (): boolean =>
+      runner.writes.entryBytes > ENTRY_BYTES_MAX || (clock?.now() ?? 0) > untilMs
+    result = planWrites(runner.machine, request, write, isFull, runner.importedTasks)
   })
   return result
 }
@@ -70,14 +86,17 @@ export function writeRecords(runner: CommandRunner, request: WriteRequest): Writ
 /**
  * Determines the outcome of each document, and calls `write` for each record that changes. Omit
  * `write` for a dry run.
+ *
+ * @param seenTasks - the tasks that earlier requests of the same batch have written
  */
 export function planWrites(
   machine: ProgramMachine,
   { documents, overwrite, resendsRest }: WriteRequest,
   write?: (key: string, after: StoredRecord | undefined) => void,
+  isFull?: () => boolean,
+  seenTasks: Map<string, string> = new Map(),
 ): WriteResult {
   const { state, records } = machine
-  const seenTasks = new Set<string>()
   const [added, removed] = [new Shapes(), new Shapes()]
   let growth = 0
   const outcomeOf = (document: RecordDocument): WriteOutcome => {
@@ -86,14 +105,14 @@ export function planWrites(
     if (message !== undefined) return { code: 'INVALID_ARGUMENT', message }
     const [outcome, after] = planOf(machine, document, overwrite)
     if (typeof outcome !== 'string' || outcome === 'unchanged') return outcome
-    growth += added.measure(state, key, after) - removed.measure(state, key, records.get(key))
-    write?.(key, after)
+    if (write !== undefined) write(key, after)
+    else growth += added.measure(state, key, after) - removed.measure(state, key, records.get(key))
     return outcome
   }
   const outcomes: WriteOutcome[] = []
   for (const document of documents) {
     outcomes.push(outcomeOf(document))
-    if (resendsRest === true && records.needsPause) break
+    if (resendsRest === true && (records.needsPause || isFull?.() === true)) break
   }
   return { outcomes, growth }
 }
@@ -148,13 +167,16 @@ function mismatchOf(machine: ProgramMachine, document: RecordDocument): string |
 function sharedTaskOf(
   { tasks }: ProgramMachine,
   { key, timers = {} }: RecordDocument,
-  seen: Set<string>,
+  seen: Map<string, string>,
 ): string | undefined {
+  const own = new Set<string>()
   for (const { task } of Object.values(timers).filter(isTask)) {
     const { idempotencyKey } = task
-    if (seen.has(idempotencyKey) || (tasks.get(idempotencyKey)?.key ?? key) !== key)
+    const owner = seen.get(idempotencyKey) ?? tasks.get(idempotencyKey)?.key ?? key
+    if (own.has(idempotencyKey) || owner !== key)
       return 'another key has the same task; leave out "timers" when you copy a record to a new key'
-    seen.add(idempotencyKey)
+    own.add(idempotencyKey)
+    seen.set(idempotencyKey, key)
   }
   return undefined
 }

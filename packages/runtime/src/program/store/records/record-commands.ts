@@ -26,14 +26,20 @@ export function runOnRecord(
     recordWrites.deleteRecord(runner, key)
     return response
   }
-  const [exists, beforeCreation] = [records.has(key), runner.writes.savepoint()]
+  const { writes } = runner
+  const [before, beforeCreation] = [records.get(key), writes.savepoint()]
+  const exists = before?.state !== undefined
   if (exists) recordWrites.completeRecord(runner, key)
   else recordWrites.createRecord(runner, key)
+  const stepsBefore = exists ? 0 : writes.savepoint().steps
   let isDeleted = false
   const target = { exists, delete: () => void (isDeleted = true) }
   const { response, hasChanged } = runner.run(kind, call, target)
-  if (!exists && !hasChanged) runner.writes.rollBack(beforeCreation)
-  else if (isDeleted) recordWrites.deleteRecord(runner, key)
+  if (!exists && !hasChanged) {
+    // A rollback would also undo the changes of the records that the command has called.
+    if (writes.savepoint().steps > stepsBefore) writes.putRecord(key, before)
+    else writes.rollBack(beforeCreation)
+  } else if (isDeleted) recordWrites.deleteRecord(runner, key)
   else if (hasChanged) recordWrites.noteRemovedFields(runner, key)
   return response
 }

@@ -98,5 +98,8 @@ function isPathText(text: unknown): boolean {
 
 function isDeeper(value: unknown, levels: number): boolean {
   if (!isContainer(value)) return false
-  return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1))
+  if (levels === 0) return true
+  if (Array.isArray(value)) return value.some((item) => isDeeper(item, levels - 1))
+  for (const name in value) if (isDeeper(value[name], levels - 1)) return true
+  return false
 }

@@ -151,7 +151,7 @@ export class RecordFeed {
     if (this.#selected !== 'digests') return [`${target} ${this.#stepsOf(item)}\n`, 0]
     const { records, callers } = this.#machine
     const digest = new ItemDigest(id).add(member)
-    digest.add(member === 'state' ? records.get(id) : callers.get(member, id))
+    digest.add(member === 'state' ? records.peek(id)[0] : callers.get(member, id))
     return [`${target} ${digest.text}\n`, digest.length / 4]
   }
 
@@ -162,7 +162,7 @@ export class RecordFeed {
       const step: Step = ['row', member, id, isDeleted ? null : callers.get(member, id)]
       return `[${JSON.stringify(step)}]`
     }
-    const record = isDeleted ? undefined : records.get(id)
-    return `[${record ? setText(RECORDS_PATH, id, JSON.stringify(record)) : deleteText(RECORDS_PATH, id)}]`
+    const json = isDeleted ? undefined : records.jsonOf(id)
+    return `[${json ? setText(RECORDS_PATH, id, json) : deleteText(RECORDS_PATH, id)}]`
   }
 }

@@ -10,6 +10,7 @@ import type { Invocation } from '../../calls/messages.ts'
 import { KEY_BYTES_MAX, checkPlacement, isCallKey } from '../../state/placement.ts'
 import { invoke } from '../../program.ts'
 import type { ShardState, StateForm } from '../../state/state-form.ts'
+import { isInRange } from '../indexes/index-entries.ts'
 import { fieldsToAdd } from './default-fields.ts'
 import { runOnRecord } from './record-commands.ts'
 import { migratedCopy, notMigratedError } from './record-migration.ts'
@@ -43,6 +44,8 @@ export const recordForm: StateForm = {
     const { program, shard } = machine
     const state = currentState(machine, query)
     if (state === undefined && query.each !== undefined) return valueResponse(undefined)
+    if (state && query.within && !isInRange(query.within, checked(query.key), state))
+      return valueResponse(undefined)
     const context = { user: query.user, key: query.key, shard, exists: state !== undefined }
     const root = state ?? program.initial
     return invoke(program, 'query', query, draft?.viewOf(root) ?? machine.view(root), context)

@@ -7,13 +7,19 @@
 import type { Clock } from '@quorate/core'
 import type { Change } from '../../../json/changes.ts'
 import type { Tree } from '../../../json/tree.ts'
+import type { Program } from '../../program.ts'
+import { indexesInMemory } from '../indexes/index-rows.ts'
+import type { IndexStorage } from '../indexes/index-rows.ts'
+import type { SecondaryIndexes } from '../indexes/secondary-indexes.ts'
 import { isTask } from '../timers/stored-timers.ts'
 import type { TimersAndTasks } from '../tasks/task-index.ts'
+import { isOutdated } from './default-fields.ts'
 import { FailedInMemory } from './failed-records.ts'
 import type { FailedRecords } from './failed-records.ts'
 import type { StoredRecord, StoredRecords } from './record.ts'
 
 const KEYS_PER_TURN = 8_192
+const SWEPT_PER_TURN = 4_096
 
 /**
  * An iterator over keys that may have to be read from disk. When the iterator has to wait for a
@@ -33,6 +39,9 @@ export class RecordIndex {
   readonly failed: FailedRecords = new FailedInMemory()
   /** The timers and tasks of all records. */
   readonly queue: TimersAndTasks
+  /** The state machine sets this field when it starts to use these records. */
+  indexes!: SecondaryIndexes
+  readonly indexStorage: IndexStorage = indexesInMemory
   protected readonly tree: Tree
   protected readonly sizeByVersion: Map<number, number> = new Map()
 
@@ -58,8 +67,45 @@ export class RecordIndex {
     return false
   }
 
+  /** Whether {@link preload} may read anything. If not, callers need not collect their keys. */
+  get preloads(): boolean {
+    return false
+  }
+
+  /**
+   * Prepares the reads of records on disk, which then cause no compactions. It never rejects, and
+   * returns `undefined` if there is nothing to wait for.
+   */
+  preload(_keys: readonly string[]): Promise<void> | undefined {
+    return undefined
+  }
+
+  /** Prepares the reads of `count` records that follow each other on disk, beginning with `first`. */
+  readAhead(_first: string, _count: number): Promise<unknown> | undefined {
+    return undefined
+  }
+
   get(key: string): StoredRecord | undefined {
     return this.records[key]
+  }
+
+  /** Like {@link get}, but does not add the record to a cache. Also returns the bytes that were read from disk. */
+  peek(key: string): readonly [record: StoredRecord | undefined, bytes: number] {
+    return [this.records[key], 0]
+  }
+
+  /** Declares that a key has no record, which saves a read if the records are on disk. */
+  noteAbsent(_key: string): void {}
+
+  /** Returns the JSON of a record. A record on disk is neither parsed nor added to the cache. */
+  jsonOf(key: string): string | undefined {
+    const record = this.records[key]
+    return record && JSON.stringify(record)
+  }
+
+  /** Loads a record, and returns its size when it was last written to disk. It is 0 in memory. */
+  storedBytesOf(_key: string): number {
+    return 0
   }
 
   /**
@@ -81,11 +127,15 @@ export class RecordIndex {
   }
 
   /**
-   * The keys whose records may need a migration to the given version, or may lack fields that have
-   * been added to the store's `perKey` state.
+   * The keys whose records need a migration to the given version, or lack fields that have been
+   * added to the store's `perKey` state. The scan yields a promise between two pages of keys.
    */
-  keysToSweep(_version: number): KeyScan {
-    return this.scan()
+  *keysToSweep(version: number, program: Program): KeyScan {
+    let count = 0
+    for (const key of this.keys()) {
+      if (isOutdated(this.get(key), version, program)) yield key
+      if (++count % SWEPT_PER_TURN === 0) yield Promise.resolve()
+    }
   }
 
   /** The keys that may have timers or tasks, including failed ones. */
@@ -107,6 +157,11 @@ export class RecordIndex {
     return undefined
   }
 
+  /** Like {@link sortedKeys}, in descending order, for the keys with `prefix` that precede `end`. */
+  reversedKeys(_prefix: string, _end: string | undefined, _count: number): KeyScan | undefined {
+    return undefined
+  }
+
   /** Starts to load the next due timers from disk into the queue, if they are not there yet. */
   loadDue(_nowMs: number): Promise<void> | undefined {
     return undefined
@@ -121,6 +176,11 @@ export class RecordIndex {
   /** Counts the records that are not at `version`, including those whose migration has failed. */
   countBehind(version: number): number {
     return this.size - (this.sizeByVersion.get(version) ?? 0)
+  }
+
+  /** Whether any record has a lower version than `version`. */
+  hasBelow(version: number): boolean {
+    return [...this.sizeByVersion].some(([own, count]) => own < version && count > 0)
   }
 
   /** Builds the index from the records of a restored snapshot. */
@@ -140,6 +200,7 @@ export class RecordIndex {
   apply(change: Change): string {
     const path = change[1]
     const key = path[1] ?? (change[2] as string)
+    this.indexes.beforeChange(key, change)
     if (path[2] === 'state') this.tree.apply(change)
     else if (path[2] === 'timers') {
       const id = path[3] ?? (change[2] as string)
@@ -153,6 +214,11 @@ export class RecordIndex {
       this.enter(key)
     }
     return key
+  }
+
+  /** Call this method in the same turn as {@link apply}, after the last change. */
+  flush(): void {
+    this.indexes.flush()
   }
 
   protected get records(): StoredRecords {

@@ -3,11 +3,13 @@
 // request for each outdated record. The requests run like commands, on a host whose application
 // code has the same version as the shard.
 //
-// One scan of all keys is called a pass. The progress of a pass need not be stored, because each
-// record shows whether it is outdated. A new pass starts when the shard's leader or version
-// changes, or when a snapshot replaces the state. Each pass also retries every failed migration
-// once, so deploying a corrected migration repairs the records on which it had failed.
+// One scan of all keys is called a pass. A new pass starts when the shard's leader or version
+// changes, or when a snapshot replaces the state. Each record shows whether it is outdated, so no
+// record is migrated twice. On disk, a pass also begins where the previous pass has stopped; see
+// `disk-records.ts`. Each pass retries every failed migration once, so deploying a corrected
+// migration repairs the records on which it had failed.
 import type { CallOptions } from '@quorate/core'
+import { demandOf } from '../../../lanes/demand.ts'
 import { Exclusive } from '../../../time/exclusive.ts'
 import type { BackgroundWork } from '../../replica/background.ts'
 import type { ProgramContext } from '../../replica/context.ts'
@@ -16,11 +18,8 @@ import { MIGRATED } from '../../calls/messages.ts'
 import type { MigrateRequest } from '../../calls/messages.ts'
 import { catchUp } from '../../batches/proposer.ts'
 import type { SendRequests } from '../../calls/request-batcher.ts'
-import { fieldsToAdd } from './default-fields.ts'
 import type { KeyScan, RecordIndex } from './record-index.ts'
-import { needsMigration } from './record.ts'
 
-const SCANNED_PER_STEP_MAX = 4_096
 const REQUESTS_MAX = 512
 /**
  * The delay before the job tries again after an error, or after none of its requests succeeded. For
@@ -31,8 +30,9 @@ const WITHIN: CallOptions = { timeoutMs: 2_000 }
 
 /**
  * Limits the load that this job causes. A step is the submission of one batch of `migrate`
- * requests. A host runs one step at a time across all its shards, and then pauses for `factor`
- * times the duration of that step. If a replica is slow, steps take longer, so the pauses grow too.
+ * requests. A host runs one step at a time across all its shards. If the host has served any other
+ * call since the previous step, it then pauses for `factor` times the duration of the step. If a
+ * replica is slow, steps take longer, so the pauses grow too.
  *
  * Without the pause, the jobs of all hosts together saturate the CPUs. Major garbage collections
  * then have no idle time to run in, so they run while commands are waiting.
@@ -42,6 +42,8 @@ const PAUSE = { factor: 2, msMax: 1_000 }
 interface HostSteps {
   readonly queue: Exclusive
   notBeforeMs: number
+  /** The value of `Demand.calls` when the last step ended. */
+  calls: number
 }
 
 const stepsOfHosts = new WeakMap<object, HostSteps>()
@@ -57,6 +59,13 @@ interface Pass {
   keys: KeyScan | undefined
   /** The requests that have yet to succeed. */
   requests: string[]
+  /**
+   * Whether the last step has completed only some of its requests. The others are submitted again
+   * before the scan continues, because the scan would displace the rows that it has read for them.
+   */
+  isPartlyDone: boolean
+  /** Whether the scan has run since the last step. */
+  hasScanned: boolean
 }
 
 export class RecordSweep implements BackgroundWork {
@@ -68,7 +77,11 @@ export class RecordSweep implements BackgroundWork {
   constructor(context: ProgramContext, submit: SendRequests) {
     this.#context = context
     this.#submit = submit
-    this.#steps = stepsOfHosts.get(context.host) ?? { queue: new Exclusive(), notBeforeMs: 0 }
+    this.#steps = stepsOfHosts.get(context.host) ?? {
+      queue: new Exclusive(),
+      notBeforeMs: 0,
+      calls: 0,
+    }
     stepsOfHosts.set(context.host, this.#steps)
   }
 
@@ -91,7 +104,8 @@ export class RecordSweep implements BackgroundWork {
     try {
       const pass = this.#currentPass() ?? (await this.#begin())
       await this.#context.machine.applying
-      const reading = this.#scan(pass)
+      const mayScan = pass.requests.length === 0 || (!pass.isPartlyDone && !pass.hasScanned)
+      const reading = mayScan ? this.#scan(pass) : undefined
       if (reading !== undefined) await reading
       return pass.requests.length === 0 ? 0 : await this.#steps.queue.run(() => this.#step(pass))
     } catch (error) {
@@ -111,10 +125,18 @@ export class RecordSweep implements BackgroundWork {
     if (beganMs < this.#steps.notBeforeMs) return this.#steps.notBeforeMs - beganMs
     const { requests } = pass
     const responses = await this.#submit(requests, WITHIN)
-    const pauseMs = Math.min(PAUSE.msMax, PAUSE.factor * (clock.now() - beganMs))
+    const { calls } = demandOf(clock)
+    // The step's own proposal counts as one call.
+    const isIdle = calls <= this.#steps.calls + 1
+    const pauseMs = isIdle ? 0 : Math.min(PAUSE.msMax, PAUSE.factor * (clock.now() - beganMs))
+    this.#steps.calls = calls
     this.#steps.notBeforeMs = clock.now() + pauseMs
     pass.requests = requests.filter((_, at) => responses[at] !== MIGRATED)
-    return pass.requests.length < requests.length ? pauseMs : RETRY_MS
+    const { hasScanned } = pass
+    pass.hasScanned = false
+    pass.isPartlyDone = pass.requests.length < requests.length
+    // A request that keeps failing must not hold up the rest of the scan.
+    return pass.isPartlyDone || !hasScanned ? pauseMs : RETRY_MS
   }
 
   #currentPass(): Pass | undefined {
@@ -125,9 +147,16 @@ export class RecordSweep implements BackgroundWork {
 
   async #begin(): Promise<Pass> {
     await catchUp(this.#context, WITHIN)
-    const { records, version } = this.#context.machine
-    const keys = records.keysToSweep(version)
-    this.#pass = { records: new WeakRef(records), version, keys, requests: [] }
+    const { records, version, program } = this.#context.machine
+    const keys = records.keysToSweep(version, program)
+    this.#pass = {
+      records: new WeakRef(records),
+      version,
+      keys,
+      requests: [],
+      isPartlyDone: false,
+      hasScanned: false,
+    }
     return this.#pass
   }
 
@@ -138,25 +167,18 @@ export class RecordSweep implements BackgroundWork {
    */
   #scan(pass: Pass): Promise<void> | undefined {
     const { requests } = pass
+    pass.hasScanned = true
     let room = pageLength(this.#context.host.limits.commandBytesMax) / 2 - requests.join().length
-    for (let count = 0; count < SCANNED_PER_STEP_MAX; count++) {
-      if (pass.keys === undefined || requests.length >= REQUESTS_MAX || room <= 0) break
+    while (pass.keys !== undefined && requests.length < REQUESTS_MAX && room > 0) {
       const { done, value: key } = pass.keys.next()
       if (done === true) pass.keys = undefined
       else if (typeof key !== 'string') return key
-      else if (this.#isOutdated(key)) {
+      else {
         const request = JSON.stringify({ type: 'migrate', key } satisfies MigrateRequest)
         requests.push(request)
         room -= request.length
       }
     }
     return undefined
-  }
-
-  #isOutdated(key: string): boolean {
-    const { records, version, program } = this.#context.machine
-    const record = records.get(key)
-    if (needsMigration(record, version)) return true
-    return record?.version === program.version && fieldsToAdd(record, program.initial).length > 0
   }
 }

@@ -64,8 +64,11 @@ export async function* tryRecords(context: ProgramContext): AsyncGenerator<reado
     return results
   }
   for (const key of context.machine.records.scan()) {
-    if (typeof key !== 'string') await key
-    else for (untried.push(key); untried.length >= SLICE.records;) yield await next()
+    // Finish each page of records on disk while its rows are at hand, and the next page is read.
+    const isPageEnd = typeof key !== 'string'
+    if (!isPageEnd) untried.push(key)
+    while (untried.length >= (isPageEnd ? 1 : SLICE.records)) yield await next()
+    if (isPageEnd) await key
   }
   while (untried.length > 0) yield await next()
 }
@@ -89,7 +92,7 @@ async function trySlice(
     results = []
     if (machine.applying !== undefined) return
     const resultOf = (key: string): TrialResult => {
-      const record = machine.records.get(key)
+      const [record] = machine.records.peek(key)
       if (record === undefined || record.failure || !needsMigration(record, program.version))
         return 'skipped'
       // A slow migration tells the other hosts which revision of the shard's state it has read. If

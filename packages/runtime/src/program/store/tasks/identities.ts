@@ -55,6 +55,14 @@ export function derivedIdentities(parent: string): Identities {
 }
 
 /**
+ * Like {@link derivedIdentities}, for a record that the command of a timer calls. The key is part of
+ * the derivation, because two records may use the same timer id, or start equal tasks.
+ */
+export function calleeIdentities(parent: string, key: string): Identities {
+  return derivedIdentities(JSON.stringify([parent, 'call', key]))
+}
+
+/**
  * Returns a timer's identity. If the timer has no stored identity, it is derived from values that a
  * backup preserves.
  *

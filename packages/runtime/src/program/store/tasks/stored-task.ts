@@ -2,7 +2,7 @@
 // `this.task`. An attempt is one run of the task's function. While it runs, an attempt holds a
 // lease, which is the exclusive right to run the task for a limited time.
 import { QuorateError } from '@quorate/core'
-import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
+import { checkInteger, isInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { copyOf } from '../../../json/values.ts'
 import type { Invocation } from '../../calls/messages.ts'
 
@@ -10,6 +10,9 @@ const DEFAULTS = { attempts: 10, timeoutMs: 60_000 }
 const NAME_LENGTH_MAX = 256
 /** The longest delay of a JavaScript timer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
+const DELAYS_MAX = 100
+const DELAY_MS_MAX = 30 * 86_400_000
+const OPTIONS = ['id', 'done', 'failed', 'attempts', 'timeoutMs', 'retryDelaysMs']
 
 interface TaskOptions {
   readonly id?: string | undefined
@@ -17,10 +20,12 @@ interface TaskOptions {
   readonly failed?: string | undefined
   readonly attempts?: number | undefined
   readonly timeoutMs?: number | undefined
+  /** The delay after each failed attempt. The last delay repeats. */
+  readonly retryDelaysMs?: readonly number[] | undefined
 }
 
 /** The options and progress of a task. */
-export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
+export interface TaskState extends Pick<TaskOptions, 'done' | 'failed' | 'retryDelaysMs'> {
   /**
    * Identifies the task uniquely. The `id` option does not: a new task with the same `id` replaces
    * this task, and has a different idempotency key.
@@ -71,13 +76,18 @@ export function newTask(
     throw invalid(`the name must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
   if (!Array.isArray(given))
     throw invalid(`the arguments must be an array, as in this.task("${name}", [first, second])`)
-  rejectUnknownOptions(options, ['id', 'done', 'failed', 'attempts', 'timeoutMs'], 'this.task')
+  rejectUnknownOptions(options, OPTIONS, 'this.task')
   // Copy the arguments, because the command may modify them after this call. For example, it may
   // pass a cart's items to a task and then empty the cart.
   const args = copyOf(Object.assign({ length: given.length }, given), 'the arguments of a task')
   const idempotencyKey = keyOf(name, args)
   const { id = idempotencyKey, done, failed } = options
-  const { attempts = DEFAULTS.attempts, timeoutMs = DEFAULTS.timeoutMs } = options
+  const { retryDelaysMs: delays, timeoutMs = DEFAULTS.timeoutMs } = options
+  if (delays !== undefined && !isDelayList(delays))
+    throw invalid(
+      `retryDelaysMs must be an array of 1 to ${DELAYS_MAX} integers from 0 to ${DELAY_MS_MAX}, such as [1_000, 60_000]`,
+    )
+  const { attempts = delays === undefined ? DEFAULTS.attempts : delays.length + 1 } = options
   if (typeof id !== 'string') throw invalid(`id must be a string, got ${typeof id}`)
   for (const [option, command] of Object.entries({ done, failed })) {
     if (command === undefined || (typeof command === 'string' && Object.hasOwn(commands, command)))
@@ -93,8 +103,16 @@ export function newTask(
     timeoutMs: limitOf('timeoutMs', timeoutMs, TIMEOUT_MS_MAX),
     at: Math.floor(nowMs),
     started: 0,
+    retryDelaysMs: delays && [...delays],
   }
   return [id, { name, args, task }]
+}
+
+/** Whether a value is valid as the option `retryDelaysMs`. */
+export function isDelayList(value: unknown): boolean {
+  if (!Array.isArray(value) || !isInteger(value.length, 1, DELAYS_MAX)) return false
+  // `Array.from` turns holes, which `every` would skip, into `undefined`.
+  return Array.from(value as unknown[]).every((delayMs) => isInteger(delayMs, 0, DELAY_MS_MAX))
 }
 
 /** Validates a numeric option. Returns `max` for `Infinity`, which JSON cannot represent. */

@@ -10,6 +10,7 @@
 import type { Random } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
 import { errorText } from '../timers/failed-timers.ts'
+import { isRestrictedWork, withRestriction } from '../timers/stored-timers.ts'
 import type { StoredTimer } from '../timers/stored-timers.ts'
 import type { StoredTask, TaskState } from './stored-task.ts'
 import type { TaskError, TaskOutcome } from './task-outcome.ts'
@@ -103,7 +104,9 @@ export function runTaskStep(
     if (task.refusal !== request.refusal) task.refusal = request.refusal
     if (request.isFinal || failures >= task.attempts) end(task.failed, request.error, request.error)
     else {
-      const delayMs = backoffMs(failures - 1, BACKOFF_MS.min, BACKOFF_MS.max, context.random)
+      const delayMs =
+        task.retryDelaysMs?.[Math.min(failures, task.retryDelaysMs.length) - 1] ??
+        backoffMs(failures - 1, BACKOFF_MS.min, BACKOFF_MS.max, context.random)
       const at = nowMs + Math.ceil(delayMs)
       Object.assign(task, { at, failures, lease: undefined, error: errorText(request) })
     }
@@ -115,7 +118,7 @@ export function runTaskStep(
 function outcomeTimer(stored: StoredTask, name: string, value: unknown, at: number): StoredTimer {
   const { args, user, key } = JSON.parse(JSON.stringify(stored)) as StoredTask
   const all = [value, ...Array.from(args)]
-  return {
+  const timer: StoredTimer = {
     at,
     name,
     args: Object.assign({ length: all.length }, all),
@@ -124,4 +127,6 @@ function outcomeTimer(stored: StoredTask, name: string, value: unknown, at: numb
     isOutcome: true,
     identity: stored.task.idempotencyKey,
   }
+  // A key without a hash tag has no mark, so its outcome gets none either.
+  return withRestriction(timer, isRestrictedWork(stored))
 }

@@ -26,6 +26,12 @@ export interface StoredTimer extends Invocation {
 }
 
 /**
+ * The arguments are stored as an object with a `length`. They carry the mark, because the imports of
+ * all releases accept a further member there, and nowhere else in a timer.
+ */
+type MarkedArguments = Invocation['args'] & { readonly isRestricted?: unknown }
+
+/**
  * The bytes of a task's result that were stored although the storage quota was full. The result is
  * held by the task's outcome timer. `task` is the task's name, and `bytes` is how much the result
  * made the state grow.
@@ -86,6 +92,22 @@ export function isTimer(member: TimersMember | undefined): member is StoredTimer
 
 export function isTask(member: TimersMember | undefined): member is StoredTask {
   return member !== undefined && 'task' in member
+}
+
+/**
+ * Whether `allowCall` must allow the calls of the command that this timer or task leads to. Without
+ * a mark, that holds if it has a `user`.
+ */
+export function isRestrictedWork(work: Invocation | undefined): boolean {
+  const args: MarkedArguments | undefined = work?.args
+  const mark = args?.isRestricted
+  return typeof mark === 'boolean' ? mark : work?.user !== undefined
+}
+
+/** Returns a timer or task for which {@link isRestrictedWork} has the given result. */
+export function withRestriction<Work extends Invocation>(work: Work, isRestricted: boolean): Work {
+  if (isRestricted === isRestrictedWork(work)) return work
+  return { ...work, args: { ...work.args, isRestricted } satisfies MarkedArguments }
 }
 
 export function failureLogIn(timers: StoredTimers): FailureLog | undefined {

@@ -1,5 +1,6 @@
 // Fires due timers, and cancels timers at an operator's request. Both happen as part of a batch, a
 // group of requests whose changes are committed together.
+import { isQuorateError } from '@quorate/core'
 import { footprint } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import {
@@ -16,8 +17,9 @@ import type { StoredTimer } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
 
 /**
- * How long a timer is postponed if the quota is full, or if this host does not define the timer's
- * command. The timer must not fail in these cases, because it has no caller that would retry it.
+ * How long a timer is postponed if the quota is full, if this host does not define the timer's
+ * command, or if that command calls a record that a restore has closed. The timer must not fail in
+ * these cases, because it has no caller that would retry it.
  */
 const POSTPONE_MS = 5_000
 
@@ -65,7 +67,13 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
   // Copy the timer, so that a command that modifies its arguments does not change the stored timer.
   const call = JSON.parse(JSON.stringify({ ...timer, identity })) as StoredTimer
-  const response = runner.invoke('timer', { ...call, key }, freed - (timer.overdraft?.bytes ?? 0))
+  let response: string
+  try {
+    response = runner.invoke('timer', { ...call, key }, freed - (timer.overdraft?.bytes ?? 0))
+  } catch (error) {
+    if (!isQuorateError(error, 'UNAVAILABLE')) throw error
+    return postpone(runner, due, timer)
+  }
   const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
   if (runner.refusals > refusals || isUnknown) postpone(runner, due, timer)
   else if (isErrorResponse(response)) {

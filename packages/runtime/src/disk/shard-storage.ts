@@ -1,10 +1,12 @@
-// The records of one shard in a database. Each state has a key prefix, its generation: a restore fills a new
-// generation beside the old one. The root names the generation that survives a crash.
-import { ByteReader, ByteWriter, QuorateError, isQuorateError } from '@quorate/core'
+// The part of a database that belongs to one shard, of keys or of a custom store. Each state has a key prefix, its
+// generation: a restore fills a new generation beside the old one. The root names the generation that
+// survives a crash.
+import { ByteReader, ByteWriter, QuorateError, assert, isQuorateError } from '@quorate/core'
 import { damaged, failed, sealedPut } from './checked-database.ts'
 import type { CheckedDatabase } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
 import { sortable } from './key-encoding.ts'
+import { Preloader } from './preloader.ts'
 
 /** A format that keeps pages instead of tables. `@quorate/kv` converts it when a shard opens. */
 export const PAGES_FORMAT = 1
@@ -65,8 +67,8 @@ function recordPrefix(store: string, shard: number): string {
   return `${store}/${shard}/`
 }
 
-/** The records of one shard. */
-export class Records {
+/** The root and the generations of one shard. */
+export class ShardStorage {
   /** Called when a read or a write fails, and by each {@link check} after that. */
   onFailure: (() => void) | undefined
   /** The keys of all its generations begin with this. */
@@ -74,6 +76,8 @@ export class Records {
   readonly shard: number
   /** Reads must report their errors to {@link fail}. */
   readonly database: CheckedDatabase
+  /** Use it only while {@link preloads} is true. */
+  readonly preloader: Preloader
   readonly #rootKey: string
   /** Holds the next generation, and outlives {@link destroy}: deleted records can return after a power loss. */
   readonly #nextKey: string
@@ -94,6 +98,12 @@ export class Records {
     this.#rootKey = `${rootPrefix(store)}${shard}`
     this.#nextKey = `${store}/next/${shard}`
     this.prefix = recordPrefix(store, shard)
+    this.preloader = new Preloader(database, rootPrefix(store))
+  }
+
+  /** Whether single reads should be preloaded. The short replay before {@link claim} is faster without. */
+  get preloads(): boolean {
+    return this.#claim === undefined && this.#failure === undefined && this.database.prefersSeeks
   }
 
   /** Reads the root; `undefined` before the first commit. It changes nothing. */
@@ -238,6 +248,7 @@ export class Records {
     state: Uint8Array,
     format: number = TABLES_FORMAT,
   ): void {
+    assert(generation.id >= (this.#committed?.id ?? 0), 'a replaced generation is never committed')
     const root = new ByteWriter(state.length + 32)
     root.uint8(format)
     root.varint(generation.id)
@@ -269,7 +280,7 @@ export class Records {
     this.onFailure = undefined
     this.#failure ??= new QuorateError('CLOSED', 'the replica is closed')
     await this.#writing
-    await Promise.allSettled([this.#cleaning, ...this.#reads])
+    await Promise.allSettled([this.#cleaning, this.preloader.stop(), ...this.#reads])
   }
 
   #generation(id: number, batches: number): Generation {

@@ -5,23 +5,23 @@ import { sharedState } from '@quorate/core/internal'
 import { CheckedDatabase } from '../../disk/checked-database.ts'
 import type { KvDatabase } from '../../disk/database.ts'
 import { REOPEN_FREE_BYTES } from '../../disk/free-space.ts'
-import { Records } from '../../disk/records.ts'
+import { ShardStorage } from '../../disk/shard-storage.ts'
 import type { Program } from '../program.ts'
 import { deletePages } from './disk-pages.ts'
 import { DiskState, savedIn } from './disk-state.ts'
 
 const CACHE_BYTES = 33_554_432
 
-export class RecordDatabase {
+export class SharedDatabase {
   readonly checked: CheckedDatabase
   /** The approximate heap budget for the cached records of all shards together, in bytes. */
   cacheBytes: number = CACHE_BYTES
   readonly #open = new Set<DiskState>()
 
   /** Returns the instance for `database`. All stores that use a database share one instance. */
-  static of(database: KvDatabase): RecordDatabase {
-    const all = sharedState('runtime/record-databases', () => new WeakMap<object, RecordDatabase>())
-    const shared = all.get(database) ?? new RecordDatabase(database)
+  static of(database: KvDatabase): SharedDatabase {
+    const all = sharedState('runtime/record-databases', () => new WeakMap<object, SharedDatabase>())
+    const shared = all.get(database) ?? new SharedDatabase(database)
     all.set(database, shared)
     return shared
   }
@@ -57,7 +57,7 @@ export class RecordDatabase {
 
   /** Returns the last log entry that the stored state of a shard contains. It changes nothing. */
   async appliedIndex(prefix: string, shard: ShardId): Promise<LogIndex> {
-    const root = await new Records(this.checked, prefix, shard).open()
+    const root = await new ShardStorage(this.checked, prefix, shard).open()
     return root === undefined ? 0 : savedIn(root).index
   }
 
@@ -76,9 +76,9 @@ export class RecordDatabase {
     return deletePages({ database: this.checked, prefix: `${prefix}/` })
   }
 
-  async #storageOf(prefix: string, shard: ShardId): Promise<Records> {
+  async #storageOf(prefix: string, shard: ShardId): Promise<ShardStorage> {
     if (this.#open.size === 0 && this.canRecover) await this.checked.reopen()
     this.checked.checkSound()
-    return new Records(this.checked, prefix, shard)
+    return new ShardStorage(this.checked, prefix, shard)
   }
 }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
-import { StateDatabase } from '../../src/state/state-database.ts'
+import { LevelDatabase } from '../../src/state/level-database.ts'
 import { ValueFiles } from '../../src/state/value-files.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-state-'))
@@ -17,7 +17,7 @@ const value = Buffer.alloc(40_000, 7)
 async function opened(crashed?: string) {
   const directory = mkdtempSync(join(root, 'host-'))
   if (crashed !== undefined) cpSync(crashed, directory, { recursive: true })
-  const database = new StateDatabase(directory, ClassicLevel)
+  const database = new LevelDatabase(directory, ClassicLevel)
   await database.open()
   onTestFinished(() => database.close())
   const files = (): number =>

@@ -5,10 +5,15 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
-import { CheckedDatabase, checkDatabaseFiles, freeBytesOf } from '@quorate/runtime/internal'
+import {
+  CheckedDatabase,
+  checkDatabaseFiles,
+  databaseBytesIn,
+  freeBytesOf,
+} from '@quorate/runtime/internal'
 import type { ClassicLevel } from 'classic-level'
 import { ValueFiles, syncDirectory } from './value-files.ts'
-import { bufferBytes, databaseBytesIn, largestBufferBytes } from './write-buffer.ts'
+import { bufferBytes, largestBufferBytes } from './write-buffer.ts'
 
 /** The keys under which a store keeps long values. It never overwrites or lists these records. */
 const VALUE_KEY = /^[^/]+\/\d+\/\w+\/v\w+$/
@@ -27,17 +32,17 @@ const NO_BYTES = new Uint8Array(0)
 type Level = ClassicLevel<string, Uint8Array>
 
 /** Whether a directory has a database. */
-export function hasStateDatabase(directory: string): boolean {
+export function hasLevelDatabase(directory: string): boolean {
   return existsSync(join(directory, 'keys'))
 }
 
-/** Finishes a deletion by {@link StateDatabase.destroy} that a crash has interrupted. */
+/** Finishes a deletion by {@link LevelDatabase.destroy} that a crash has interrupted. */
 export function removeRemains(directory: string): Promise<void> {
   return rm(`${directory}.deleted`, { recursive: true, force: true })
 }
 
-/** The keys and values, or the records, of one host. */
-export class StateDatabase implements KvDatabase {
+/** A LevelDB directory with the keys and values, or the records, of one host. */
+export class LevelDatabase implements KvDatabase {
   /** Tells the store to use {@link iterator}. */
   readonly supports: object = {}
   readonly location: string
@@ -152,7 +157,7 @@ export class StateDatabase implements KvDatabase {
     return this.#level.keys(range)
   }
 
-  /** Lists records other than long values. */
+  /** Lists or seeks records. That of a value in a file is empty. */
   iterator(options: object): { all(): Promise<[string, Uint8Array][]> } {
     return this.#level.iterator<string, Uint8Array>(options)
   }

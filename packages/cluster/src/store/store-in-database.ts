@@ -8,7 +8,7 @@
 import { QuorateError } from '@quorate/core'
 import type { GroupId, ShardId } from '@quorate/core'
 import { requirePart } from '@quorate/core/internal'
-import { ProgramMachine, RecordDatabase, programOf } from '@quorate/runtime/internal'
+import { ProgramMachine, SharedDatabase, programOf } from '@quorate/runtime/internal'
 import type { DiskState, KvDatabase, Program } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import { PairedDatabase, checkWithoutDatabase, saveForMemory } from '../hosts/paired-database.ts'
@@ -52,7 +52,7 @@ export async function storesOnDisk(
   database: KvDatabase,
 ): Promise<readonly string[]> {
   const names = new Set((cluster as OwnCluster).identity.record.databases?.map(([store]) => store))
-  const { checked } = RecordDatabase.of(database)
+  const { checked } = SharedDatabase.of(database)
   await checked.open()
   for (let from = PREFIX; ;) {
     const [key] = await checked.keys(from, `${PREFIX}~`, 1)
@@ -95,7 +95,7 @@ export function checkDatabaseOptions(options: DatabaseOptions): void {
  * The records of one store in a host's database. Shards are identified by their numbers in the
  * shard map.
  */
-export class StoreDatabase {
+export class StoreInDatabase {
   /** Whether `leaveDatabase` is set, so that the records are moved into memory at startup. */
   readonly isLeaving: boolean
   /** Resolves once the shards may be opened. If it rejects, no shard is ever opened. */
@@ -103,7 +103,7 @@ export class StoreDatabase {
   readonly #cluster: OwnCluster
   readonly #name: string
   readonly #prefix: string
-  readonly #database: RecordDatabase
+  readonly #database: SharedDatabase
   readonly #paired: PairedDatabase
   #freeBytes = Infinity
   #isClosed = false
@@ -116,19 +116,19 @@ export class StoreDatabase {
     cluster: Cluster,
     name: string,
     { database, databaseCacheBytes, leaveDatabase = false }: DatabaseOptions,
-  ): StoreDatabase | undefined {
+  ): StoreInDatabase | undefined {
     const { localSets } = cluster as OwnCluster
     localSets.quota.setDisk(name, undefined)
     if (database === undefined) return undefined
-    const shared = RecordDatabase.of(database)
+    const shared = SharedDatabase.of(database)
     if (databaseCacheBytes !== undefined) shared.cacheBytes = databaseCacheBytes
-    return new StoreDatabase(cluster as OwnCluster, name, shared, leaveDatabase)
+    return new StoreInDatabase(cluster as OwnCluster, name, shared, leaveDatabase)
   }
 
   private constructor(
     cluster: OwnCluster,
     name: string,
-    database: RecordDatabase,
+    database: SharedDatabase,
     isLeaving: boolean,
   ) {
     const { host, identity, localSets } = cluster
@@ -193,6 +193,7 @@ export class StoreDatabase {
     const state = await this.#database.open(this.#prefix, shard, program)
     const { host, localSets } = this.#cluster
     state.allowsSessionRows = localSets.followFeature('session-rows')
+    state.now = () => host.clock.now()
     state.isSpaceLow = () =>
       this.isLow || host.health().reasons.some(({ code }) => code === 'SPACE_LOW')
     return state
