@@ -1,4 +1,6 @@
-// One site for the manual, the packages and the API reference (ADR 91).
+// One site for the manual, the packages and the API reference. TypeDoc's own HTML would have
+// a separate navigation and search, and pages that begin with type parameters instead of a sentence
+// and an example. API names become links at build time, so that the Markdown stays readable.
 import { defineConfig, type MarkdownRenderer } from 'vitepress'
 import { readCatalog } from './api/catalog.mjs'
 import { base, withBase } from './site/base.mjs'
@@ -7,6 +9,7 @@ import { writeRedirects } from './site/redirects.mjs'
 import { searchOptions } from './site/search.js'
 import { searchSummaries } from './site/search-summaries.js'
 import { symbolLinks, symbolResolver } from './site/symbol-links.mjs'
+import { wideTables } from './site/wide-tables.mjs'
 
 const catalog = readCatalog()
 
@@ -82,6 +85,7 @@ export default defineConfig({
       packageLinks(markdown)
       htmlLinks(markdown)
       symbolLinks(markdown, symbolResolver(catalog.symbols))
+      wideTables(markdown)
       staticReference(markdown)
     },
   },

@@ -454,6 +454,39 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await width()).toBeGreaterThan(100)
     })
 
+    it('kills a host once on a double click, and drops that message after a rewind', async () => {
+      const page = await open(`${SMALL}&at=1000`)
+      const said = page.getByRole('status', { name: 'Last action' })
+      const button = page.locator('.hosts button').first()
+      await button.click()
+      await page.waitForSelector('.host.down')
+      // The second click of a double click, which finds Restart in the place of Kill.
+      await button.dispatchEvent('click', { detail: 2 })
+      await step(page)
+      expect(await said.innerText()).toBe('a is killed')
+      await page.getByRole('button', { name: '−1 s' }).click()
+      await page.waitForSelector('.top:has(output[data-now="1000"]) ~ main[data-ready=true]')
+      expect(await said.innerText()).toBe('')
+    })
+
+    it('returns to the same step of a lesson after Back, until the reader starts again', async () => {
+      const page = await open('', {}, 'synod')
+      for (let number = 1; number <= 4; number++) {
+        await page.locator('.question [aria-disabled=false]').last().click()
+        await page.waitForSelector(`[aria-labelledby=step-${number}][data-over=true]`)
+        if (number < 4) await page.locator('section button.primary').click()
+      }
+      const outcomes = () =>
+        page.locator('[data-over] > [role=status], .question [aria-pressed=true]').allInnerTexts()
+      const before = await outcomes()
+      await page.goto(`${origin}hashing.html`)
+      await page.goBack()
+      await page.waitForSelector('[aria-labelledby=end]')
+      expect(await outcomes()).toEqual(before)
+      await page.getByRole('button', { name: 'Start again' }).click()
+      await page.waitForSelector('main[data-step="1"] [data-over=false]')
+    })
+
     it('names what is wrong with an address, and shows the first scene', async () => {
       const page = await open('hosts=99')
       const said = page.getByRole('status', { name: 'Last action' })

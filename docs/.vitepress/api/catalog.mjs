@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
  * @property {string} url
  * @property {string} summary the first sentence, as plain text
  * @property {boolean} isCallable
- * @property {'deprecated' | 'internal' | undefined} status
+ * @property {boolean} isInternal
  */
 
 /** @typedef {Entry & { entryPoint: string, members: (Entry & { isInherited: boolean })[] }} ApiSymbol */

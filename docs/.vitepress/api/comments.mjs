@@ -24,20 +24,19 @@ export function tagged(comment, tag) {
  * @param {Comment | undefined} comment
  */
 export function sentenceOf(comment) {
-  const text = markdownOf(comment?.summary) || tagged(comment, '@deprecated').join(' ')
+  const text = markdownOf(comment?.summary)
   const [sentence = ''] = text.split(/\n\n|(?<=\w\.|[`)]\.)\s+(?=[A-Z`[])/)
   return sentence.replaceAll('\n', ' ')
 }
 
 /**
- * The first paragraph, a deprecation notice, the examples, and then the remaining text.
+ * The first paragraph, the examples, and then the remaining text.
  * @param {Comment | undefined} comment
  */
 export function introduction(comment) {
   const [first = '', ...rest] = markdownOf(comment?.summary).split('\n\n')
   return [
     first,
-    ...tagged(comment, '@deprecated').map((text) => `::: warning Deprecated\n${text}\n:::`),
     ...(comment?.getTags('@example') ?? []).flatMap(({ name = '', content }) => [
       name,
       markdownOf(content),

@@ -1,7 +1,7 @@
 // Runs TypeDoc on all packages as one TypeScript program, so that shared sources are analysed once
 // and a re-exported symbol is documented once.
 import { fileURLToPath } from 'node:url'
-import { Application, CommentTag, OptionDefaults, ReflectionKind, TypeDocReader } from 'typedoc'
+import { Application, OptionDefaults, ReflectionKind, TypeDocReader } from 'typedoc'
 import ts from 'typescript'
 import { applyDisplayTypes, DISPLAY_TAG, keepResultAliases } from './display-types.mjs'
 import { orderOverloads } from './overloads.mjs'
@@ -30,34 +30,9 @@ export async function convert() {
   // TypeDoc's placeholder for a destructured parameter.
   for (const parameter of project.getReflectionsByKind(ReflectionKind.Parameter))
     if (parameter.name === '__namedParameters') parameter.name = 'options'
-  for (const { name, file } of entryPoints) {
-    for (const [symbol, text] of deprecatedReExports(program, file)) {
-      const target = project.getChildByName([name, symbol])
-      if (!target?.isDeclaration()) continue
-      for (const { comment } of target.signatures ?? [target])
-        comment?.blockTags.push(new CommentTag('@deprecated', [{ kind: 'text', text }]))
-    }
-  }
   applyDisplayTypes(project)
   orderOverloads(project)
   return { app, project }
-}
-
-/**
- * The names that an entry point deprecates in an export list, with the reason. TypeDoc reads only the tags of declarations.
- * @param {ts.Program} program
- * @param {string} file
- * @returns {Generator<[name: string, reason: string]>}
- */
-function* deprecatedReExports(program, file) {
-  const checker = program.getTypeChecker()
-  const source = program.getSourceFile(file)
-  const module = source && checker.getSymbolAtLocation(source)
-  for (const { name, declarations } of module ? checker.getExportsOfModule(module) : []) {
-    const specifier = declarations?.find(ts.isExportSpecifier)
-    const tag = specifier && ts.getJSDocDeprecatedTag(specifier)
-    if (tag) yield [name, ts.getTextOfJSDocComment(tag.comment) ?? '']
-  }
 }
 
 /** @param {string} folder */

@@ -1,6 +1,6 @@
 // Finds the functions and constants that implement an interface, from the types that they return.
 import { ReflectionKind } from 'typedoc'
-import { isMethod, isType, signaturesOf, statusOf } from './symbols.mjs'
+import { isInternal, isMethod, isType, signaturesOf } from './symbols.mjs'
 import { typeText } from './types.mjs'
 
 /** @import { DeclarationReflection as Declaration, SomeType } from 'typedoc' */
@@ -63,5 +63,5 @@ export function productsOf(type) {
 export function isImplementation(symbol) {
   const input = signaturesOf(symbol)[0]?.parameters?.[0]?.type
   const restores = /^(?:\w+Json|Uint8Array)$/.test(typeText(input))
-  return !isType(symbol) && !restores && statusOf(symbol) === undefined
+  return !isType(symbol) && !restores && !isInternal(symbol)
 }

@@ -12,7 +12,7 @@ import { packagePage } from './package-page.mjs'
 import { packages } from './packages.mjs'
 import { relatedBlocks } from './related.mjs'
 import { symbolPage } from './symbol-page.mjs'
-import { commentOf, exportsOf, signaturesOf, statusOf, urlOf } from './symbols.mjs'
+import { commentOf, exportsOf, isInternal, signaturesOf, urlOf } from './symbols.mjs'
 
 /** @import { DeclarationReflection as Declaration, ProjectReflection } from 'typedoc' */
 /** @import { ApiSymbol, Catalog, Entry } from './catalog.mjs' */
@@ -20,7 +20,7 @@ import { commentOf, exportsOf, signaturesOf, statusOf, urlOf } from './symbols.m
 const FRONT_MATTER = '---\npageClass: api\nprev: false\nnext: false\n---'
 
 /**
- * Replaces all generated pages.
+ * Replaces all generated pages. Returns the symbols, and the text of each reference page by its address.
  * @param {ProjectReflection} project
  */
 export function writeOutput(project) {
@@ -41,22 +41,24 @@ export function writeOutput(project) {
       .find((one) => one.name === name)
     return symbol && urlOf(symbol)
   })
-  writePage('/api/', indexPage(contracts))
+  /** @type {Map<string, string>} */
+  const pages = new Map()
+  writePage(pages, '/api/', indexPage(contracts))
   for (const owner of packages) write(`packages/${owner.folder}.md`, packagePage(owner))
   for (const entryPoint of exported.keys()) {
     const owner = packages.find(({ name }) => `${entryPoint.name}/`.startsWith(`${name}/`))
     if (owner === undefined) throw new Error(`${entryPoint.name} belongs to no package`)
-    writePage(urlOf(entryPoint), entryPointPage(entryPoint, owner))
+    writePage(pages, urlOf(entryPoint), entryPointPage(entryPoint, owner))
     catalog.sidebars[urlOf(entryPoint)] = sidebarOf(entryPoint, owner)
   }
   for (const symbol of symbols) {
     const exporters = entryPoints.filter((one) => exported.get(one)?.includes(symbol))
     const related = relatedBlocks(symbol, { symbols, contracts, guides })
-    writePage(urlOf(symbol), symbolPage(symbol, exporters, related))
+    writePage(pages, urlOf(symbol), symbolPage(symbol, exporters, related))
   }
   write('changelog.md', changelogPage())
   write('catalog.json', JSON.stringify(catalog))
-  return catalog
+  return { symbols: catalog.symbols, pages }
 }
 
 /**
@@ -66,7 +68,7 @@ export function writeOutput(project) {
 function catalogSymbol(symbol) {
   const members = (symbol.children ?? []).map((member) => ({
     ...entryOf(member),
-    status: member.isDeprecated() ? statusOf(member) : statusOf(symbol),
+    isInternal: isInternal(symbol),
     isInherited: member.inheritedFrom !== undefined,
   }))
   return { ...entryOf(symbol), entryPoint: symbol.parent?.name ?? '', members }
@@ -84,17 +86,19 @@ function entryOf(symbol) {
       .replaceAll(/\[([^[\]]*)\]\([^)]*\)/g, '$1')
       .replaceAll(/[`\\]/g, ''),
     isCallable: signaturesOf(symbol).length > 0,
-    status: statusOf(symbol),
+    isInternal: isInternal(symbol),
   }
 }
 
 /**
+ * @param {Map<string, string>} pages receives the text
  * @param {string} url
  * @param {string[]} blocks
  */
-function writePage(url, blocks) {
+function writePage(pages, url, blocks) {
   const text = [FRONT_MATTER, ...blocks].filter((block) => block !== '').join('\n\n')
   write(`${url.replace(/\/$/, '/index')}.md`, `${text}\n`)
+  pages.set(url, text)
 }
 
 /**

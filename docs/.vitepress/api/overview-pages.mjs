@@ -4,38 +4,11 @@ import { introduction, sentenceOf } from './comments.mjs'
 import { contractsPicture } from './contracts-picture.mjs'
 import { section, summaryList } from './markup.mjs'
 import { sections, unscoped } from './packages.mjs'
-import { commentOf, exportsOf, isFunction, isMethod, isType, statusOf, urlOf } from './symbols.mjs'
+import { commentOf, exportsOf, urlOf } from './symbols.mjs'
+import { taskGroupsOf } from './task-groups.mjs'
 
 /** @import { DeclarationReflection as Declaration } from 'typedoc' */
 /** @import { Package } from './packages.mjs' */
-
-/**
- * The symbols that a new reader of a large entry point needs first.
- * @type {Record<string, string[]>}
- */
-const startHere = {
-  quorate: ['openStore', 'connect', 'Kv', 'Store', 'StoreOptions', 'defineStore'],
-  kv: ['createKv', 'serveKv', 'connect', 'KvView', 'KvTransaction', 'KvAdmin'],
-  log: ['createLog', 'Log', 'Consumer'],
-  blobs: ['createBlobs', 'Blobs'],
-  raft: ['raft', 'RaftOptions'],
-  paxos: ['paxos', 'PaxosOptions'],
-  ring: ['hashRing', 'rendezvous', 'shardTable', 'rangeTable', 'diff'],
-  runtime: ['createHost', 'replicate', 'Host'],
-  cluster: ['defineStore', 'hostStore', 'createCluster'],
-  core: [
-    'StateMachine',
-    'HostStorage',
-    'Transport',
-    'ConsensusCore',
-    'Partitioner',
-    'QuorateError',
-  ],
-  'storage-fs': ['fsStorage'],
-}
-
-/** The other groups appear only on the overview, because every page contains its sidebar. */
-const sidebarGroups = ['Start here', 'Functions', 'Interfaces and classes']
 
 /**
  * The index of the reference: an introduction, the contracts, then every package.
@@ -89,14 +62,12 @@ export function sidebarOf(entryPoint, owner) {
     { text: '← All packages', link: '/api/' },
     {
       text: entryPoint.name,
-      items: [{ text: 'All exports', link: urlOf(entryPoint) }, ...relatedPages(entryPoint, owner)],
+      items: [{ text: 'Overview', link: urlOf(entryPoint) }, ...relatedPages(entryPoint, owner)],
     },
-    ...groupsOf(entryPoint)
-      .filter(({ title }) => sidebarGroups.includes(title))
-      .map(({ title, symbols }) => ({
-        text: title,
-        items: symbols.map((one) => ({ text: one.name, link: urlOf(one) })),
-      })),
+    ...groupsOf(entryPoint).map(({ title, symbols }) => ({
+      text: title,
+      items: symbols.map((one) => ({ text: one.name, link: urlOf(one) })),
+    })),
   ]
 }
 
@@ -116,27 +87,8 @@ function relatedPages(entryPoint, { folder, entryPoints }) {
 /** @param {Declaration} entryPoint */
 function groupsOf(entryPoint) {
   const all = exportsOf(entryPoint)
-  const first = (startHere[unscoped(entryPoint.name)] ?? []).map((name) => {
-    const symbol = all.find((one) => one.name === name)
-    if (symbol === undefined) throw new Error(`startHere: ${entryPoint.name} has no export ${name}`)
-    return symbol
-  })
-  return [...sidebarGroups, 'Types', 'Constants', 'Deprecated', 'Internal']
-    .map((title) => ({
-      title,
-      symbols:
-        title === 'Start here'
-          ? first
-          : all.filter((one) => !first.includes(one) && groupOf(one) === title),
-    }))
-    .filter(({ symbols }) => symbols.length > 0)
-}
-
-/** @param {Declaration} symbol */
-function groupOf(symbol) {
-  const status = statusOf(symbol)
-  if (status !== undefined) return status === 'internal' ? 'Internal' : 'Deprecated'
-  if (isFunction(symbol)) return 'Functions'
-  if (!isType(symbol)) return 'Constants'
-  return symbol.children?.some(isMethod) ? 'Interfaces and classes' : 'Types'
+  return taskGroupsOf(unscoped(entryPoint.name)).map(({ title, names }) => ({
+    title,
+    symbols: names.flatMap((name) => all.filter((one) => one.name === name)),
+  }))
 }

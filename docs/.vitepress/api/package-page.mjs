@@ -14,7 +14,22 @@ export function packagePage({ folder, description, keywords, entryPoints }) {
     .replaceAll('../../docs/reference/store-options.md#api-reference', `/api/${folder}/`)
     .replaceAll('](../../docs/', '](../')
     .replaceAll(/\]\(\.\.\/([a-z-]+)\/README\.md/g, '](./$1.md')
-    .replaceAll(/(!\[[^\]]*\])\(([a-z-]+\.svg)\)/g, `$1(../../../packages/${folder}/$2)`)
+    .replaceAll(/!\[([^\]]*)\]\(([a-z-]+\.svg)\)/g, (_, label, file) =>
+      diagram(folder, file, label),
+    )
     .replaceAll(/(?<!!)\[([^\]]+)\]\((?:\.\.\/[a-z-]+\/)?src\/[^)]*\)/g, '$1')
   return `---\ndescription: ${JSON.stringify(description)}\nkeywords: ${JSON.stringify(keywords)}\n---\n\n${body}`
+}
+
+/**
+ * An SVG file as a part of the page. It takes the page's colours, so it needs no `<style>`, which Vue refuses in a template.
+ * @param {string} folder
+ * @param {string} file
+ * @param {string} label
+ */
+function diagram(folder, file, label) {
+  const svg = readFileSync(join(packagesPath, folder, file), 'utf8')
+    .replace(/<style>.*<\/style>\s*/, '')
+    .trim()
+  return `<div class="diagram">${svg.replace('<svg ', `<svg aria-label="${label}" `)}</div>`
 }

@@ -4,7 +4,7 @@ import { ReflectionKind, ReflectionType } from 'typedoc'
 import { introduction, markdownOf, sentenceOf, tagged } from './comments.mjs'
 import { link, section, summaryList } from './markup.mjs'
 import { anchorOf, commentOf, documentedBy, isFunction, isMethod } from './symbols.mjs'
-import { signaturesOf, statusOf, urlOf } from './symbols.mjs'
+import { isInternal, signaturesOf, urlOf } from './symbols.mjs'
 import { definitionText, fieldsOf, optionsOf, signatureText } from './types.mjs'
 import { typeHtml, typeText } from './types.mjs'
 
@@ -26,13 +26,13 @@ const labelled = (title, blocks) =>
  */
 export function symbolPage(symbol, entryPoints, related) {
   const kind = isFunction(symbol) ? 'Function' : ReflectionKind.singularString(symbol.kind)
-  const status = statusOf(symbol)
+  const badge = isInternal(symbol) ? ' <span class="api-badge">internal</span>' : ''
   const body = isFunction(symbol) ? overloads(symbol, section) : typeBlocks(symbol)
   const firstSection = body.findIndex((block) => block.startsWith('## '))
   return [
-    `<p class="api-origin">${kind} in ${entryPoints.map(link).join(', ')}${badge(status)}</p>`,
+    `<p class="api-origin">${kind} in ${entryPoints.map(link).join(', ')}${badge}</p>`,
     `# ${symbol.name} {#page-title}`,
-    status === 'internal'
+    isInternal(symbol)
       ? '::: info Internal\nExported for other Quorate packages and tools.\n:::'
       : '',
     ...body.toSpliced(firstSection === -1 ? body.length : firstSection, 0, ...related),
@@ -248,16 +248,15 @@ function typeParameters(owner) {
 
 /**
  * Required members, then optional ones: the type's own, the inherited, and those that every call
- * has. Deprecated members end each half. Otherwise the order is that of the source.
+ * has. Otherwise the order is that of the source.
  * @param {Declaration[]} members
  */
 function ordered(members) {
   /** @type {(member: Declaration) => number} */
   const rank = (member) => {
-    if (!member.flags.isOptional) return Number(member.isDeprecated())
-    if (member.isDeprecated()) return 5
-    if (['signal', 'timeoutMs'].includes(member.name)) return 4
-    return member.inheritedFrom === undefined ? 2 : 3
+    if (!member.flags.isOptional) return 0
+    if (['signal', 'timeoutMs'].includes(member.name)) return 3
+    return member.inheritedFrom === undefined ? 1 : 2
   }
   return members.toSorted((a, b) => rank(a) - rank(b))
 }
@@ -275,11 +274,6 @@ function entry(head, blocks, anchor) {
 /** @param {Declaration[]} members */
 function linkList(members) {
   return members.length === 0 ? [] : [`<p class="api-links">${members.map(link).join(' ')}</p>`]
-}
-
-/** @param {string | undefined} status */
-function badge(status) {
-  return status === undefined ? '' : ` <span class="api-badge">${status}</span>`
 }
 
 /** @param {string} code */

@@ -17,7 +17,7 @@ const internalFiles = [
 ]
 
 /** Types in those files that applications use in options and results. */
-const publicNames = new Set(['HistoryLimits', 'RangeJson', 'ShardInfo'])
+const publicNames = new Set(['HistoryLimits', 'RangeJson'])
 
 /** A type that inherits more methods than this links to the methods instead of repeating them. */
 const INHERITED_METHODS_MAX = 6
@@ -67,16 +67,14 @@ export function isMethod(member) {
 }
 
 /**
- * Why applications should avoid a symbol, if they should.
+ * Whether a symbol is exported only for other Quorate packages, tools or tests.
  * @param {Declaration} symbol
- * @returns {'deprecated' | 'internal' | undefined}
  */
-export function statusOf(symbol) {
-  if (symbol.isDeprecated()) return 'deprecated'
+export function isInternal(symbol) {
   const id = symbol.project.getSymbolIdFromReflection(symbol)
-  if (id === undefined || publicNames.has(symbol.name)) return undefined
+  if (id === undefined || publicNames.has(symbol.name)) return false
   const file = `${unscoped(id.packageName)}/${id.packagePath}`
-  return internalFiles.some((pattern) => pattern.test(file)) ? 'internal' : undefined
+  return internalFiles.some((pattern) => pattern.test(file))
 }
 
 /**

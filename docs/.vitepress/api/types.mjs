@@ -43,15 +43,7 @@ export function typeText(type, context = 'none') {
  * @param {SomeType | undefined} type
  */
 export function typeHtml(type) {
-  /** @type {Map<string, string>} */
-  const urls = new Map()
-  type?.visit(
-    makeRecursiveVisitor({
-      reference({ name, reflection }) {
-        if (reflection?.parent?.kindOf(ReflectionKind.Module)) urls.set(name, urlOf(reflection))
-      },
-    }),
-  )
+  const urls = new Map(namesIn(type))
   // The names in a display type are those of its entry point.
   let scope = type && displayTypes.get(type)?.owner
   while (scope !== undefined && !scope.kindOf(ReflectionKind.Module)) scope = scope.parent
@@ -65,6 +57,33 @@ export function typeHtml(type) {
       return url === undefined ? word : `<a href="${url}">${word}</a>`
     })
   return `<code class="api-type">${html}</code>`
+}
+
+/**
+ * The documented names in a type with their addresses, including those in callbacks and inline objects.
+ * @param {SomeType | undefined} type
+ * @returns {[name: string, url: string][]}
+ */
+function namesIn(type) {
+  /** @type {[name: string, url: string][]} */
+  const names = []
+  type?.visit(
+    makeRecursiveVisitor({
+      reference({ name, reflection }) {
+        if (reflection?.parent?.kindOf(ReflectionKind.Module)) names.push([name, urlOf(reflection)])
+      },
+      reflection({ declaration }) {
+        const members = [declaration, ...(declaration.children ?? [])]
+        const calls = members.flatMap((one) => [
+          ...(one.signatures ?? []),
+          ...(one.indexSignatures ?? []),
+        ])
+        const parts = [...members, ...calls, ...calls.flatMap((one) => one.parameters ?? [])]
+        names.push(...parts.flatMap((one) => namesIn(one.type)))
+      },
+    }),
+  )
+  return names
 }
 
 /**

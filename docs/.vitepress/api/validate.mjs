@@ -1,9 +1,11 @@
 // The API gate: every export, member and option has a comment, every link resolves, every type in a
-// signature is exported, and the functions that users call have examples.
+// signature is exported, and the functions that users call have examples and a place in the index.
 import { ReflectionKind } from 'typedoc'
 import { markdownOf, sentenceOf } from './comments.mjs'
+import { groupProblems } from './coverage.mjs'
 import { packages, unscoped } from './packages.mjs'
-import { commentOf, exportsOf, isFunction, statusOf } from './symbols.mjs'
+import { commentOf, exportsOf, isFunction, isInternal } from './symbols.mjs'
+import { taskGroupsOf } from './task-groups.mjs'
 import { optionsOf } from './types.mjs'
 
 /** @import { Application, DeclarationReflection, ProjectReflection, Reflection } from 'typedoc' */
@@ -47,6 +49,17 @@ export function validate(app, project) {
     app.logger.warn(`${symbol.getFullName()} must have an @example`)
   for (const option of new Set(withoutDescription(project)))
     app.logger.warn(`the option ${option} must have a description`)
+  for (const problem of (project.children ?? []).flatMap(indexProblems)) app.logger.warn(problem)
+}
+
+/** @param {DeclarationReflection} entryPoint */
+function indexProblems(entryPoint) {
+  const values = [ReflectionKind.Function, ReflectionKind.Class, ReflectionKind.Variable]
+  const exported = exportsOf(entryPoint).map((one) => ({
+    name: one.name,
+    mustBeListed: one.kindOf(values) && !isInternal(one),
+  }))
+  return groupProblems(entryPoint.name, taskGroupsOf(unscoped(entryPoint.name)), exported)
 }
 
 /**
@@ -69,7 +82,7 @@ function withoutExample(project) {
   return (project.children ?? [])
     .filter(({ name }) => needsExamples.test(unscoped(name)))
     .flatMap(exportsOf)
-    .filter((symbol) => isFunction(symbol) && statusOf(symbol) === undefined)
+    .filter((symbol) => isFunction(symbol) && !isInternal(symbol))
     .filter((symbol) => commentOf(symbol)?.getTag('@example') === undefined)
 }
 

@@ -5,6 +5,7 @@ import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
 import { base, withBase } from '../site/base.mjs'
 import { wideCodeBlocks } from './code-width.mjs'
 import { followRedirects, visitLab } from './lab-and-redirects.mjs'
+import { faintTexts, scrollingTables } from './legibility.mjs'
 import { firstHits, searches } from './searches.mjs'
 
 /** @import { Page } from 'playwright-core' */
@@ -73,6 +74,8 @@ export async function browserProblems(origin) {
         problems.push(`the first result for "${query}" must have a description with "${summary}"`)
     }
     problems.push(...(await wideCodeBlocks(browser, origin + base)))
+    problems.push(...(await scrollingTables(browser, origin + base)))
+    problems.push(...(await faintTexts(browser, origin + base)))
   } finally {
     await browser.close()
   }

@@ -37,4 +37,7 @@ export const searches = {
 export const firstHits = [
   { query: 'Transport', url: '/api/core/types/Transport', summary: 'frames' },
   { query: 'write my own storage backend', url: '/extend/storage', summary: 'database' },
+  { query: 'find records by field', url: '/custom-stores/model-your-data', summary: 'indexes' },
+  { query: 'two records atomically', url: '/custom-stores/model-your-data', summary: 'atomic' },
+  { query: 'compose a store', url: '/extend/build-a-sharded-store', summary: 'Compose' },
 ]

@@ -89,6 +89,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'tutorial',
       'define',
       'calls',
+      'model-your-data',
       'timers',
       'tasks',
       'end-users',

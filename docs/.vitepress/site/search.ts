@@ -84,9 +84,9 @@ function summaryOf({ id, text }: Indexed, frontMatter: Record<string, unknown> =
 }
 
 function sectionsOf(symbol: ApiSymbol): Section[] {
-  const section = ({ name, url, summary, status }: Entry, ...owner: string[]): Section => ({
+  const section = ({ name, url, summary, isInternal }: Entry, ...owner: string[]): Section => ({
     anchor: url.split('#')[1] ?? '',
-    titles: [symbol.entryPoint + (status === undefined ? '' : ` (${status})`), ...owner, name],
+    titles: [symbol.entryPoint + (isInternal ? ' (internal)' : ''), ...owner, name],
     text: summary,
   })
   // Of plain data, only options are worth a result per field.
@@ -115,8 +115,8 @@ function weightOf(id: string, term: string, fields: Record<string, unknown> = {}
   if (id.startsWith('/packages/')) return 1
   if (!id.startsWith('/api/')) return 1.5
   const isExact = term.startsWith('=')
-  // A search for the full name must still find a deprecated symbol.
-  if (/\((?:deprecated|internal)\)/.test(String(fields['titles'])))
+  // A search for the full name must still find an internal symbol.
+  if (String(fields['titles']).includes('(internal)'))
     return isExact && !id.includes('#') ? 0.4 : 0.05
   const isForApplications = id.startsWith('/api/quorate/') || id.includes('/KvTransaction#')
   const isForTests = /^\/api\/(?:conformance|sim|linearizability)\//.test(id)

@@ -49,7 +49,7 @@ export function symbolResolver(symbols) {
 
   /** @type {(name: string, page: string) => ApiSymbol | undefined} */
   const exportNamed = (name, page) => {
-    const all = symbols.filter((one) => one.name === name && one.status !== 'internal')
+    const all = symbols.filter((one) => one.name === name && !one.isInternal)
     // A variant for browsers has the name and the purpose of the main export.
     const found = all.filter(({ entryPoint }) => !entryPoint.endsWith('/browser'))
     if (found.length === 1) return found[0]

@@ -120,7 +120,11 @@ export function App({ engine }: { engine: Engine }): JSX.Element {
             nowMs={first?.lab.nowMs ?? 0}
             onSettled={settled}
             onProblem={(error) => say(String(error))}
-            goTo={(atMs) => open({ ...scene, atMs })}
+            goTo={(atMs) => {
+              // The last action may not have happened yet at that time.
+              say('')
+              open({ ...scene, atMs })
+            }}
             reset={() => choose({})}
           />
           <p class="message" role="status" aria-label="Last action">

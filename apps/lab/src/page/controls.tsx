@@ -12,6 +12,13 @@ export interface ActProps {
   readonly act: (command: Command, done: string) => void
 }
 
+/** A click handler that ignores the second click of a double click, which would undo or repeat the first. */
+export function singleClick(action: () => void): (event: MouseEvent) => void {
+  return ({ detail }) => {
+    if (detail <= 1) action()
+  }
+}
+
 interface FieldProps<T> {
   readonly label: string
   readonly value: T

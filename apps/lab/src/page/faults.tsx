@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { FaultName, NetworkName } from '../engine/commands.ts'
 import { FAULTS } from '../engine/commands.ts'
 import type { ActProps } from './controls.tsx'
-import { Form, HostSelect, Select, useHost } from './controls.tsx'
+import { Form, HostSelect, Select, singleClick, useHost } from './controls.tsx'
 import { colourOf } from './ring.tsx'
 
 const NETWORK_TEXTS: Readonly<Record<NetworkName, string>> = {
@@ -25,7 +25,7 @@ export function Faults({ state, isManaged, act }: FaultsProps): JSX.Element {
       <div class="bar">
         <h2 id="faults-title">Inject failures</h2>
         {isManaged && (
-          <button type="button" onClick={() => act({ kind: 'add' }, 'A host joins')}>
+          <button type="button" onClick={singleClick(() => act({ kind: 'add' }, 'A host joins'))}>
             Add a host
           </button>
         )}
@@ -41,7 +41,9 @@ export function Faults({ state, isManaged, act }: FaultsProps): JSX.Element {
               <button
                 type="button"
                 class={isDown ? undefined : 'danger'}
-                onClick={() => act(command, isDown ? `${id} is started` : `${id} is killed`)}
+                onClick={singleClick(() =>
+                  act(command, isDown ? `${id} is started` : `${id} is killed`),
+                )}
               >
                 {isDown ? 'Restart' : 'Kill'}
                 <span class="unseen"> {id}</span>

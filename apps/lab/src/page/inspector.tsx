@@ -4,6 +4,7 @@ import type { Command } from '../engine/commands.ts'
 import { shardOfGroup } from '../engine/happenings.ts'
 import type { ClusterProps } from './cluster-diagram.tsx'
 import type { ActProps } from './controls.tsx'
+import { singleClick } from './controls.tsx'
 import { replicaOn, roleText, termText, votersOf } from './replica-text.ts'
 import type { Selection } from './selection.ts'
 import { keyOf, summaryOf } from './selection.ts'
@@ -54,7 +55,7 @@ export function Inspector(props: InspectorProps): JSX.Element {
               key={at}
               type="button"
               aria-disabled={!command}
-              onClick={() => command && act(command, '')}
+              onClick={singleClick(() => command && act(command, ''))}
             >
               {label}
             </button>

@@ -11,6 +11,8 @@ import { Branch, WithoutRule } from './experiments.tsx'
 import type { Moment } from './lesson-scene.tsx'
 import { LessonScene, momentOf } from './lesson-scene.tsx'
 import { usePlayback } from './playback.tsx'
+import type { Outcome } from './progress.ts'
+import { replay, saveProgress, savedProgress, startAgain } from './progress.ts'
 import type { Language, Words } from './words.ts'
 import { WORDS } from './words.ts'
 
@@ -25,14 +27,23 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
   const [moment, setMoment] = useState<Moment>()
   const [problem, setProblem] = useState('')
   /** How many steps the reader has come to. */
-  const [count, setCount] = useState(1)
+  const [count, setCount] = useState(savedProgress().count)
+  const [restored, setRestored] = useState<readonly Outcome[]>([])
   const [isOver, setOver] = useState(false)
   useEffect(() => {
-    lesson.open(engines, SEED).then(
-      (world) => setMoment(momentOf(world)),
-      (error: unknown) => setProblem(String(error)),
-    )
+    const open = async (): Promise<void> => {
+      const world = await lesson.open(engines, SEED)
+      const outcomes = await replay(lesson, world)
+      setRestored(outcomes)
+      setOver(outcomes.length === lesson.steps.length)
+      setMoment(momentOf(world))
+    }
+    open().catch((error: unknown) => setProblem(String(error)))
   }, [])
+  const advanceTo = (number: number): void => {
+    saveProgress({ count: number })
+    setCount(number)
+  }
   return (
     <main class="lesson" data-step={count}>
       {lesson.problem.map((text) => (
@@ -50,9 +61,10 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
               step={step}
               number={at + 1}
               moment={moment}
+              restored={restored[at]}
               isCurrent={at === count - 1}
               show={() => setMoment(momentOf(moment.world))}
-              next={at + 1 < lesson.steps.length ? () => setCount(at + 2) : undefined}
+              next={at + 1 < lesson.steps.length ? () => advanceTo(at + 2) : undefined}
               finish={() => setOver(at + 1 === lesson.steps.length)}
             />
           ))}
@@ -61,6 +73,13 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
           <WithoutRule lesson={lesson} words={words} />
           <End lesson={lesson} language={language} world={moment.world} />
         </>
+      )}
+      {count > 1 && (
+        <p>
+          <button type="button" onClick={startAgain}>
+            {words.startAgain}
+          </button>
+        </p>
       )}
       <section class="card" aria-labelledby="papers">
         <h2 id="papers">{words.papers}</h2>
@@ -82,6 +101,8 @@ interface StepProps {
   readonly step: Step
   readonly number: number
   readonly moment: Moment
+  /** Given if the reader answered this step before the page was loaded. */
+  readonly restored: Outcome | undefined
   readonly isCurrent: boolean
   /** Draws the store as it is now. */
   readonly show: () => void
@@ -96,13 +117,14 @@ function StepView({
   step,
   number,
   moment,
+  restored,
   isCurrent,
   show,
   next,
   finish,
 }: StepProps): JSX.Element {
-  const [chosen, setChosen] = useState<Answer>()
-  const [after, setAfter] = useState<readonly string[]>()
+  const [chosen, setChosen] = useState(restored?.chosen)
+  const [after, setAfter] = useState(restored?.after)
   const playback = usePlayback()
   const heading = useRef<HTMLHeadingElement>(null)
   useEffect(() => {
@@ -112,6 +134,7 @@ function StepView({
   const choose = (answer: Answer): void => {
     if (chosen !== undefined) return
     setChosen(answer)
+    saveProgress({ answers: [...savedProgress().answers, step.answers.indexOf(answer)] })
     playback
       .run(lesson.speed, show, (pause) => play(moment.world, [step], pause))
       .then(

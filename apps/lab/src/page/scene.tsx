@@ -5,6 +5,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { createLab } from '../engine/lab.ts'
 import { FIRST_SCENE, STILL_AT_MS } from './address.ts'
 import { ClusterDiagram } from './cluster-diagram.tsx'
+import { singleClick } from './controls.tsx'
 import { Checked } from './store-panel.tsx'
 import { prefersStill, useSession } from './use-session.ts'
 import { WORDS } from './words.ts'
@@ -40,7 +41,7 @@ function Scene(): JSX.Element {
             type="button"
             class="primary"
             disabled={session.preparing}
-            onClick={() => void toggle().catch(fail)}
+            onClick={singleClick(() => void toggle().catch(fail))}
           >
             {down === undefined ? 'Kill a leader' : `Restart ${down}`}
           </button>

@@ -16,6 +16,7 @@ export interface Words {
   readonly wrong: string
   readonly skip: string
   readonly next: string
+  readonly startAgain: string
   readonly lines: string
   readonly papers: string
   readonly without: string
@@ -96,6 +97,7 @@ export const WORDS: Readonly<Record<Language, Words>> = {
     wrong: 'Not quite.',
     skip: 'Skip to the end of this step',
     next: 'Next step',
+    startAgain: 'Start again',
     lines: 'Source:',
     papers: 'References',
     without: 'Without the rule',
@@ -194,6 +196,7 @@ export const WORDS: Readonly<Record<Language, Words>> = {
     wrong: '不完全对。',
     skip: '跳到这一步的结尾',
     next: '下一步',
+    startAgain: '重新开始',
     lines: '起决定作用的代码，在',
     papers: '论文',
     without: '去掉规则之后',
