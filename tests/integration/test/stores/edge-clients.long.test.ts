@@ -102,7 +102,8 @@ test('connectStore of the single package sends no token to a port that is only u
   const offered: unknown[] = []
   const server = createServer().on('upgrade', ({ headers }, socket) => {
     offered.push(headers.authorization)
-    socket.end('HTTP/1.1 503 Service Unavailable\r\n\r\n')
+    // The aborted client may reset the connection.
+    socket.on('error', () => {}).end('HTTP/1.1 503 Service Unavailable\r\n\r\n')
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
