@@ -595,6 +595,7 @@ describe('origins and paths:', () => {
     const front = await listening()
     const server = createServer()
     front.on('upgrade', (request, socket, head) => {
+      socket.on('error', () => {})
       const stream = new Duplex({
         read: () => {},
         write: (chunk: Buffer, _encoding, done) => void socket.write(chunk, done),

@@ -187,7 +187,7 @@ test('close releases a port that is still being bound', async () => {
 test('a dial times out and is retried if the peer accepts the connection but never responds', async () => {
   const silent = createServer()
   const sockets: Socket[] = []
-  silent.on('connection', (socket) => void sockets.push(socket))
+  silent.on('connection', (socket) => void sockets.push(socket.on('error', () => {})))
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
   const clock = new ManualClock(setImmediate)
   const url = `ws://127.0.0.1:${(silent.address() as AddressInfo).port}`

@@ -128,6 +128,7 @@ test('the shutdown does not wait for an upgraded connection', async () => {
   const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
   client.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n')
   const [, socket] = await once(server, 'upgrade')
+  for (const each of [client, socket]) each.on('error', () => {})
   await ops.close()
   expect(cluster.host.status).toBe('closed')
   for (const each of [client, socket]) each.destroy()

@@ -102,6 +102,7 @@ test('an HTTP/2 server sends its own trailers', async () => {
     stream.end()
   })
   const session = http2.connect(`http://127.0.0.1:${await listen(server)}`)
+  session.on('error', () => {})
   const [trailers] = (await once(session.request().resume(), 'trailers')) as [object]
   expect(trailers).toMatchObject({ 'grpc-status': '0' })
   await ops.close()

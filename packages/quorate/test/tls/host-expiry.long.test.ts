@@ -93,6 +93,7 @@ it('a store with an expired certificate fails its probe and tells clients, until
   const address = store.clientAddress ?? ''
   // Like a Kubernetes probe, this request does not verify the host.
   const probe = get(`${store.httpAddress}/readyz`, { rejectUnauthorized: false, agent: false })
+  probe.on('error', () => {})
   const [response] = (await once(probe, 'response')) as [IncomingMessage]
   expect(await json(response)).toMatchObject({
     ready: false,

@@ -92,6 +92,7 @@ describe('three hosts', () => {
     const args = [CLI, 'topic', 'append', 'events', '--format', 'jsonl', '--json', ...connect]
     const writer = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] })
     onTestFinished(() => void writer.kill('SIGKILL'))
+    writer.stdin.on('error', () => {})
     const values: string[] = []
     const write = (): void => {
       for (let key = 0; key < 10; key++) {

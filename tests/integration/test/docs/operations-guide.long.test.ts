@@ -53,6 +53,7 @@ async function type(code: string, folder = ''): Promise<string> {
     cwd: join(directory, folder),
     env: envOf('a'),
   })
+  terminal.stdin.on('error', () => {})
   let shown = ''
   terminal.stdout.on('data', (part: Buffer) => {
     shown += part.toString()

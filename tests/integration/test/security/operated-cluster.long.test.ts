@@ -118,6 +118,7 @@ async function fetchFrom(
   body?: string,
 ): Promise<{ status: number | undefined; body: string }> {
   const sent = request(`${running[at]?.dashboard}${path}`, { ...options, agent: false })
+  sent.on('error', () => {})
   const [response] = (await once(sent.end(body), 'response')) as [IncomingMessage]
   return { status: response.statusCode, body: await text(response) }
 }

@@ -74,7 +74,7 @@ it('accepts as many clients from one address as it is set to', async () => {
       })
       asking.on('error', reject)
       asking.on('upgrade', (answer, socket) => {
-        sockets.push(socket)
+        sockets.push(socket.on('error', () => {}))
         resolve(answer.statusCode)
       })
       asking.end()

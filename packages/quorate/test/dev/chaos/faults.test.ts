@@ -17,7 +17,7 @@ function firstFaults(seed: number): string[] {
 }
 
 function dial(proxy: LinkProxy, path: string): Socket {
-  const socket = connect(Number(new URL(proxy.address).port), LOOPBACK)
+  const socket = connect(Number(new URL(proxy.address).port), LOOPBACK).on('error', () => {})
   socket.write(`GET ${path} HTTP/1.1\r\n\r\n`)
   return socket
 }

@@ -129,7 +129,8 @@ export async function ask(
     headers: sent.headers,
     agent: false,
   })
-  call.end(sent.body)
+  // A host that refuses the body may reset the connection after its response.
+  call.on('error', () => {}).end(sent.body)
   const [response] = (await once(call, 'response')) as [IncomingMessage]
   const chunks: Buffer[] = []
   for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk)

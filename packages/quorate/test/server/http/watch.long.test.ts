@@ -28,7 +28,8 @@ interface Event {
 
 /** The events of a watch, which ends with the loop over them. */
 async function* allEvents(path: string, headers = {}, port = rig.port): AsyncGenerator<Event> {
-  const call = request({ port, host: '127.0.0.1', path, headers, agent: false }).end()
+  const call = request({ port, host: '127.0.0.1', path, headers, agent: false })
+  call.on('error', () => {}).end()
   const [response] = (await once(call, 'response')) as [IncomingMessage]
   expect([response.statusCode, response.headers['content-type']]).toEqual([
     200,
