@@ -55,7 +55,7 @@ export async function rebalanceMap(
   dead: ReadonlySet<NodeId>,
 ): Promise<Obstacle | void> {
   const { map, paused } = placement
-  if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
+  if (map?.move !== undefined) return step(context, map.hosts, map.move, dead, placement.hosts)
   const { asked, replicas, plan } = context
   if (!paused && (await cordonUnlisted(context, placement, dead))) return
   const planned = await plan((current, options) =>
@@ -116,6 +116,7 @@ async function step(
   named: readonly NodeId[],
   planned: MapMove,
   dead: ReadonlySet<NodeId>,
+  hosts: ShardMap['hosts'],
 ): Promise<Obstacle | void> {
   const { replica, reconciler, change, lagEntriesMax, reachable, successors, signal } = context
   const { membership, peers, commitIndex, appliedIndex, epoch } = replica.consensus()
@@ -129,9 +130,11 @@ async function step(
   const missing = move.to.filter((id) => !voters.includes(id))
   const isCancelled = context.cancelled.get(THE_MAP) === move.id
   const isOpen = (missing.length > 0 || voters.length > move.to.length) && !hasPromoted(moving)
+  const cannotCatchUp = (id: NodeId): boolean =>
+    (hosts[id] === 'draining' && !context.works(id)) || context.hangs(id)
   const hasCause = shouldAbandon(move, voters, {
     isDown: (id) => isLost(id) || !context.works(id),
-    isOut: (id) => isLost(id) || (!named.includes(id) && context.hangs(id)),
+    isOut: (id) => isLost(id) || (!named.includes(id) && cannotCatchUp(id)),
   })
   if (isOpen && (isCancelled || hasCause)) {
     const kept = learners.filter((id) => !missing.includes(id))

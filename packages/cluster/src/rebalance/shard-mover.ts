@@ -27,7 +27,7 @@
 // While the map or the shard lacks a quorum, the move waits. Otherwise, if the host that crashes is:
 //
 // - The shard's leader: its successor commits or discards a pending membership change, and `advance` waits for that.
-// - d, before step 5: the move waits for d, and is cancelled after `replaceAfterMs`.
+// - d, before step 5: the move waits for d, and is cancelled after `replaceAfterMs`, or as soon as d is drained.
 // - d, after step 5: a and b complete the move. If d stays down, a new move replaces it.
 // - c: the move continues, and c takes step 8 when it returns. But a move that was planned because c had failed is
 //   cancelled if c returns before step 5.
@@ -214,9 +214,10 @@ export class ShardMover {
     named: readonly NodeId[],
     isLost: (id: NodeId) => boolean,
   ): boolean {
-    const { detector } = this.#context
+    const { detector, map } = this.#context
     const { voters, learners } = group.membership
     const cannotCatchUp = (id: NodeId): boolean =>
+      (map.machine.placement.hosts[id] === 'draining' && !detector.isWorking(id)) ||
       detector.unreached.lasts(group.leader, id) ||
       detector.reports.hangs(id, shard) ||
       (!learners.includes(id) && detector.diskSpace.lacks(id, shard))

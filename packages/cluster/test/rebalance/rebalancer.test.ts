@@ -350,6 +350,28 @@ describe('a move', () => {
     ])
   })
 
+  test.each([
+    ['0: cancel', (world: World) => world.move('abd')],
+    [
+      'map: map-cancel',
+      (world: World) => world.submit({ type: 'map-plan', to: ids('abd'), reason: 'a test' }),
+    ],
+  ])('to an unreachable host ends with "%s" once that host is drained', async (step, plan) => {
+    const world = plan(new World({}).submit(PAUSE))
+    await world.check()
+    world.unreachable.add('d')
+    expect(await world.check()).not.toContain(step)
+    world.submit({ type: 'host', id: 'd', state: 'draining' })
+    expect(await world.check()).toContain(step)
+  })
+
+  test('to a draining host completes if that host works', async () => {
+    const world = new World({}).submit(PAUSE).move('abd')
+    await world.submit({ type: 'host', id: 'd', state: 'draining' }).check()
+    world.group.behind['d'] = 0
+    expect(await world.check()).toContain('0: complete')
+  })
+
   test('that only removes a voter is cancelled if the remaining voters lack a quorum', async () => {
     const world = new World({ replaceAfterMs: 1_000 }).submit(PAUSE)
     await world.check()
