@@ -152,6 +152,7 @@ test('a host without the map finds a shard that has moved, by routes that take f
   const a = await still.store('a', options)
   await still.store('b', { ...options, host })
   await still.run(a.put('k', 'v'))
+  still.withoutBootstrap.add('a')
   await still.run(a.admin.join('b'))
   await still.run(a.admin.move(0, 'a', 'b'))
   await pass(still.clock, 10_000, 25)
