@@ -84,7 +84,7 @@ function askUrl(
 
 function answerTo(sent: ClientRequest, content: string): Promise<HostAnswer> {
   return new Promise((resolve, reject) => {
-    sent.once('error', reject)
+    sent.on('error', reject)
     sent.once('response', (response) => {
       const chunks: Buffer[] = []
       let bytes = 0
