@@ -64,7 +64,9 @@ export class HostProcess<Host = Orders> {
   start(version = 1): Promise<void> {
     const seed = (this.settings.seed + this.#starts++) >>> 0
     const args = ['--host', JSON.stringify({ ...this.settings, seed, version })]
-    const execArgv = ['--expose-gc', `--max-old-space-size=${this.#heapMiB}`]
+    // With a low limit, V8 would collect almost continuously. `quorate serve` sets the same growth.
+    const heap = [`--max-old-space-size=${this.#heapMiB}`, '--heap-growing-percent=300']
+    const execArgv = ['--expose-gc', ...heap]
     const child = fork(process.argv[1]!, args, { execArgv, serialization: 'advanced' })
     children.push((this.#child = child))
     child.on('message', (reply: Reply) => this.#pending.get(reply.call)?.(reply))
