@@ -3,9 +3,10 @@ import type { BackupProgress } from '@quorate/kv'
 import { counted, printNote } from '../../output/report.ts'
 import type { OutputOptions } from '../../output/report.ts'
 
-/** The number and size of the keys. */
+/** The number and size of the keys. The size omits other sections, so it would mislead without keys. */
 export function amount({ entries, bytes }: BackupProgress): string {
-  return `${counted(entries, 'key')}, ${(bytes / 1e6).toFixed(1)} MB`
+  const keys = counted(entries, 'key')
+  return entries === 0 ? keys : `${keys}, ${(bytes / 1e6).toFixed(1)} MB`
 }
 
 /** A headline, then one line for each section. */
