@@ -131,7 +131,7 @@ async function step(
   const isCancelled = context.cancelled.get(THE_MAP) === move.id
   const isOpen = (missing.length > 0 || voters.length > move.to.length) && !hasPromoted(moving)
   const cannotCatchUp = (id: NodeId): boolean =>
-    (hosts[id] === 'draining' && !context.works(id)) || context.hangs(id)
+    (hosts[id] === 'draining' && !reachable(id)) || context.hangs(id)
   const hasCause = shouldAbandon(move, voters, {
     isDown: (id) => isLost(id) || !context.works(id),
     isOut: (id) => isLost(id) || (!named.includes(id) && cannotCatchUp(id)),

@@ -217,7 +217,7 @@ export class ShardMover {
     const { detector, map } = this.#context
     const { voters, learners } = group.membership
     const cannotCatchUp = (id: NodeId): boolean =>
-      (map.machine.placement.hosts[id] === 'draining' && !detector.isWorking(id)) ||
+      (map.machine.placement.hosts[id] === 'draining' && !detector.isReachable(id)) ||
       detector.unreached.lasts(group.leader, id) ||
       detector.reports.hangs(id, shard) ||
       (!learners.includes(id) && detector.diskSpace.lacks(id, shard))

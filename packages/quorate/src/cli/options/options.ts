@@ -170,7 +170,7 @@ function namesItsCause({ details: { reason } }: QuorateError): boolean {
 
 function turnedAway(cause: Error): QuorateError {
   const why =
-    'the host has too many clients, or no quorum to confirm its users; see its /readyz and its log'
+    'the host has too many clients, lacks a quorum to confirm its users, or has stopped serving; see its /readyz and its log'
   return new QuorateError('UNAVAILABLE', `${cause.message}: ${why}`, { cause })
 }
 
