@@ -16,7 +16,7 @@ const SMALL_FLUSH_BYTES = 8_388_608
 /** A compaction writes files of 2 MiB, so a file of this size is a flushed write buffer. */
 const FLUSHED_FILE_BYTES = 4_194_304
 /** In a smaller database, the compactions that gets cause cost less processor time than seeks would (ADR 123). */
-const SEEKS_FROM_BYTES = 8_589_934_592
+const SEEKS_FROM_BYTES = 6_442_450_944
 /** The size of the database is measured once in this many uses. */
 const USES_PER_MEASUREMENT = 4_096
 /** Matches a line such as ` 17:2097152['first' @ 5 : 1 .. 'last' @ 9 : 1]`. Stored keys are printable ASCII without spaces. */
