@@ -264,10 +264,10 @@ describe('a shard of keys', () => {
   })
 
   test('a small database is read with gets, until it has grown', () => {
-    const database = Object.assign(new SeekingDatabase(), { mebibytes: 8_191 })
+    const database = Object.assign(new SeekingDatabase(), { mebibytes: 6_143 })
     const checked = new CheckedDatabase(database)
     expect(checked.prefersSeeks).toBe(false)
-    database.mebibytes = 8_192
+    database.mebibytes = 6_144
     expect(Array.from({ length: 5_000 }, () => checked.prefersSeeks).at(-1)).toBe(true)
   })
 })
