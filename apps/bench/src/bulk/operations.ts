@@ -66,6 +66,8 @@ class Run {
       .filter((name) => name !== 'migration' || kind !== 'keys-disk')
     const slice: Slice = {}
     writeLines(this.#plan, this.#lines, this.#access.lineOf)
+    // The first write creates the shards, which would otherwise decide the p99 of a short import.
+    if (rate > 0) await this.#writer.write(true)
     if (!selected.includes('import')) await this.import()
     for (const name of selected) {
       if (name === 'restore' && !selected.includes('backup')) await this.backup()

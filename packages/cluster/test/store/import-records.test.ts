@@ -14,7 +14,12 @@ import type { ImportJob, ImportedRecord } from '../../src/store/records/import-r
 import type { RecordResponses } from '../../src/store/records/protocol.ts'
 import { testStore } from '../../src/testing.ts'
 
-const notes = defineStore({ name: 'notes', shards: 4, perKey: { text: '' }, commands: {} })
+const notes = defineStore({
+  name: 'notes',
+  shards: 4,
+  perKey: { text: '' },
+  commands: { append: (note) => void (note.text += '.') },
+})
 /** So small that most later keys are suspects, and that the suspects are settled many times. */
 const TINY: KeyMemory = { firstBytes: 1_000, filterBytes: 64, suspectBytes: 30_000 }
 const keysUpTo = (length: number): string[] => Array.from({ length }, (_, at) => `key/${at}`)
@@ -76,6 +81,23 @@ test('an import writes one shard per request, and has at most two requests in fl
   expect(totals.created).toBe(200)
   expect(seen).toMatchObject({ runningMax: 2, shardsMax: 1 })
   expect(seen.lengthMax).toBeLessThan(262_144)
+})
+
+test('an import keeps its requests small only while the host applies commands', async () => {
+  const store = testStore(notes)
+  const link = recordLink(adminLinks().get(store)!, (request) => request(1_000))
+  const lengths: number[] = []
+  const ask: RecordLink['ask'] = async (op, request) => {
+    const isBesideCommand = lengths.push(request.length) <= 50
+    const response = link.ask(op, request)
+    if (isBesideCommand) await store.key('other').append()
+    return response
+  }
+  const totals = { records: 300, created: 300, replaced: 0, unchanged: 0 }
+  const job = jobOf(keysUpTo(300), 'x'.repeat(30_000))
+  await writeImport({ ...link, ask }, job, { totals, isUnrelated: false })
+  expect(Math.max(...lengths.slice(0, 80))).toBeLessThan(64_000)
+  expect(Math.max(...lengths)).toBeGreaterThan(200_000)
 })
 
 test('the record of a rare shard is written before the import has read far beyond it', async () => {

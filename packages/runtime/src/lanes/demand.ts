@@ -7,6 +7,8 @@ export interface Demand {
    * any replica has applied.
    */
   calls: number
+  /** The applied commands of custom stores alone. */
+  commands: number
 }
 
 const demands = new WeakMap<object, Demand>()
@@ -14,6 +16,6 @@ const demands = new WeakMap<object, Demand>()
 /** The counter of the host that has this clock. */
 export function demandOf(clock: Pick<Clock, 'defer'>): Demand {
   let demand = demands.get(clock)
-  if (demand === undefined) demands.set(clock, (demand = { calls: 0 }))
+  if (demand === undefined) demands.set(clock, (demand = { calls: 0, commands: 0 }))
   return demand
 }

@@ -19,6 +19,12 @@ const REQUESTS_MAX = 2
 /** The characters of a request's records. A shard's leader keeps a request of this size parsed while it waits. */
 const BATCH_LENGTH_MAX = 250_000
 /**
+ * A command takes several turns of the host's event loop, and waits for a request in each of them.
+ * So a pass sends smaller requests at its start, and after a host has reported commands. They cost a
+ * fifth more processor time.
+ */
+const BESIDE_COMMANDS = { lengthMax: 64_000, requests: 32 }
+/**
  * How many characters are read at most while a record waits for more records of its shard. This
  * bounds the memory even if each record's text keeps a larger piece of its file alive.
  */
@@ -141,6 +147,7 @@ class Pass<Item extends ImportedRecord> {
   /** The batches that have not been sent. */
   readonly #batches = new Map<number, Batch<Item>>()
   #lengthOfTurn = 0
+  #smallRequestsLeft = BESIDE_COMMANDS.requests
   readonly #requests: Promise<void>[] = []
 
   constructor(
@@ -163,7 +170,8 @@ class Pass<Item extends ImportedRecord> {
         const { length } = record.json
         const sorted = sort(record, waiting)
         const at = typeof sorted === 'number' ? sorted : await sorted
-        if ((batches.get(at)?.length ?? 0) + length > BATCH_LENGTH_MAX) await this.#send(at)
+        const lengthMax = this.#smallRequestsLeft > 0 ? BESIDE_COMMANDS.lengthMax : BATCH_LENGTH_MAX
+        if ((batches.get(at)?.length ?? 0) + length > lengthMax) await this.#send(at)
         const batch = batches.get(at) ?? { records: [], offset, length: 0 }
         batches.set(at, batch)
         batch.length += length
@@ -225,7 +233,8 @@ class Pass<Item extends ImportedRecord> {
       documents,
     )
     const response = JSON.parse(await this.#withRetries(op, request)) as RecordResponses['write']
-    const { outcomes, growths, unrelated } = response
+    const { outcomes, growths, unrelated, isBusy = false } = response
+    this.#smallRequestsLeft = isBusy ? BESIDE_COMMANDS.requests : this.#smallRequestsLeft - 1
     for (const [at, outcome] of outcomes.entries()) {
       if (typeof outcome !== 'string') throw job.errorOf(records[at] as Item, outcome)
       if (outcome !== 'deleted') totals[outcome]++

@@ -72,6 +72,8 @@ interface RecordWrites {
    * record. Such documents were probably exported from another store.
    */
   readonly unrelated: number
+  /** Whether the host applied commands while it handled the request. Hosts of 0.8.0 omit it. */
+  readonly isBusy?: boolean
 }
 
 export interface RecordResponses {

@@ -4,7 +4,7 @@
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
-import { ProgramMachine, planWrites } from '@quorate/runtime/internal'
+import { ProgramMachine, demandOf, planWrites } from '@quorate/runtime/internal'
 import type { RecordDocument, WriteOutcome, WriteResult } from '@quorate/runtime/internal'
 import { fromJson, toJson } from '../../protocol/sections.ts'
 import { protocolOf } from '../form-protocol.ts'
@@ -111,6 +111,8 @@ class RecordCall {
 
   async #write(request: Writes): Promise<RecordResponses['write']> {
     const { spec, cluster, exists } = this.#store
+    const demand = demandOf(cluster.host.clock)
+    const { commands } = demand
     // A `plan` request is the dry run of an import. If the store's shards do not exist yet, run it
     // against an empty local state. Sending it to the shards would create them. The number of
     // shards would then be set even if the imported file turned out to be invalid.
@@ -148,7 +150,7 @@ class RecordCall {
     const unrelated = request.documents.filter(({ state }) =>
       isUnrelated(state, spec.program.initial),
     )
-    return { outcomes, growths, unrelated: unrelated.length }
+    return { outcomes, growths, unrelated: unrelated.length, isBusy: demand.commands > commands }
   }
 
   #following<T>(attempt: (serving: ServingShards) => Promise<T>): Promise<T> {
