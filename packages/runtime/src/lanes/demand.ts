@@ -7,7 +7,7 @@ export interface Demand {
    * any replica has applied.
    */
   calls: number
-  /** The applied commands of custom stores alone. */
+  /** How many of the `calls` are applied commands of custom stores. */
   commands: number
 }
 

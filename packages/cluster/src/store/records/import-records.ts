@@ -19,9 +19,9 @@ const REQUESTS_MAX = 2
 /** The characters of a request's records. A shard's leader keeps a request of this size parsed while it waits. */
 const BATCH_LENGTH_MAX = 250_000
 /**
- * A command takes several turns of the host's event loop, and waits for a request in each of them.
- * So a pass sends smaller requests at its start, and after a host has reported commands. They cost a
- * fifth more processor time.
+ * A command takes several turns of the host's event loop, and a request can delay each of them. So a
+ * pass sends this number of smaller requests at its start, and whenever the connected host has
+ * reported commands. Small requests cost a fifth more processor time.
  */
 const BESIDE_COMMANDS = { lengthMax: 64_000, requests: 32 }
 /**
