@@ -112,6 +112,8 @@ async function busiestHost(
   await using kv = await connect(address)
   await using store = await connectStore(counters, address)
   await Promise.all(Array.from({ length: SHARDS }, (_, shard) => store.shard(shard, CALL).add()))
+  // A majority has served these calls, so the first host may still be opening its replicas.
+  await sleep(1_000)
   const { shards } = await kv.status(CALL)
   const leaders = await ask<string>(hosts, 0, 'leaders')
   const keyed = shards.map(({ group }) => group)
