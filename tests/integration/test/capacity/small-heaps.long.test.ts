@@ -14,6 +14,9 @@ const HEAP_MIB: Readonly<Record<string, number>> = { a: 96, b: 48, c: 64 }
 const QUOTA_BYTES = 16 * MIB
 /** These stay throughout. */
 const SMALL_KEYS = 20_000
+const RESIDENT_FORMULA = process.version.startsWith('v20.')
+  ? 'the same on Node 20'
+  : 'resident with 1M keys'
 const ids = Object.keys(HEAP_MIB)
 const CALL = { timeoutMs: 60_000 }
 
@@ -54,7 +57,7 @@ test(
     await expect
       .poll(async () => (await kv.status()).hosts, { timeout: 60_000 })
       .toMatchObject(expected)
-    expect(await residentBytes(cluster)).toBeLessThan(sizing('resident after loading', { usage }))
+    expect(await residentBytes(cluster)).toBeLessThan(sizing(RESIDENT_FORMULA, { usage }))
     const expectNoAbort = (): void => {
       for (const id of ids) expect(cluster.log(id)).not.toContain('out of memory')
     }
