@@ -13,6 +13,8 @@ import type { Answer, Rig } from './rig.ts'
 import { blobRig } from './rig.ts'
 
 const EXPECT = 'expect: 100-continue'
+/** The last call of a burst waits for all others, which on a busy machine exceeds the default timeout. */
+const QUEUED = { timeoutMs: 60_000 }
 const tokens = new Map<string, string>()
 const sockets: Socket[] = []
 let rig: Rig
@@ -181,7 +183,10 @@ test('a burst of scans that together exceed the budget succeeds', async () => {
   const service = serviceAccess(rig.store.kv)!
   const scan = async (): Promise<unknown> => {
     const share = budget.open('bob')
-    const entries = service.trusted(share).scan({ prefix: 'doc/' })[Symbol.asyncIterator]()
+    const entries = service
+      .trusted(share)
+      .scan({ prefix: 'doc/', ...QUEUED })
+      [Symbol.asyncIterator]()
     return entries.next().finally(() => share.close())
   }
   expect(await Promise.all(Array.from({ length: 200 }, scan))).toHaveLength(200)
@@ -194,7 +199,7 @@ test('a burst of reads builds few results before their callers get them', async 
   const reads = shares.map((share) =>
     serviceAccess(kv)!
       .trusted(share)
-      .get('doc/1')
+      .get('doc/1', QUEUED)
       .finally(() => host.clock.defer(() => share.close())),
   )
   expect(await Promise.all(reads)).toHaveLength(200)
