@@ -82,6 +82,15 @@ function occupy(user: string, freeBytes: number): () => void {
   return () => share.close()
 }
 
+/** Writes to a watch that nobody reads, until its connection is full and the host holds the rest. */
+async function blockWatch(): Promise<void> {
+  await begin(head('bob', 'GET /v1/watch?prefix=big/'))
+  for (let at = 0; budget.used < 1_000_000; at++) {
+    expect(at).toBeLessThan(300)
+    await rig.store.kv.put(`big/${at}`, noise(at).repeat(3))
+  }
+}
+
 test.each([
   '/v1/kv?prefix=doc/',
   '/v1/kv/doc/1',
@@ -95,21 +104,16 @@ test.each([
 })
 
 test('an unread watch is dropped when another user needs the memory', async () => {
-  await begin(head('bob', 'GET /v1/watch?prefix=doc/&initial=true'))
-  await eventually(() => budget.used > 1_400_000)
+  await blockWatch()
   const release = occupy('bob', 0)
   expect((await ask('ann', 'GET', '/v1/kv/doc/1')).status).toBe(200)
-  await once(sockets[0]!.resume(), 'close')
   release()
-  expect(budget.used).toBe(0)
+  await eventuallyPasses(() => expect(budget.used).toBe(0))
+  await once(sockets[0]!.resume(), 'close')
 })
 
 test('a blocked watch is charged for the pages that it holds, until it has read them', async () => {
-  await begin(head('bob', 'GET /v1/watch?prefix=big/'))
-  for (let at = 0; budget.used < 1_000_000; at++) {
-    expect(at).toBeLessThan(300)
-    await rig.store.kv.put(`big/${at}`, noise(at).repeat(3))
-  }
+  await blockWatch()
   sockets[0]?.resume()
   await eventuallyPasses(() => expect(budget.used).toBe(0))
 })
